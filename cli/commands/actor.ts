@@ -1,9 +1,9 @@
 import { Option } from "commander";
-import type { Actor, ActorStatus } from "../../src/gen/caxton/v1/actor.ts";
+import type { Actor, ActorOrder, ActorStatus } from "../../src/gen/caxton/v1/actor.ts";
 import type { PastPoint } from "../../src/gen/caxton/v1/past_point.ts";
 import { positiveInteger, versionPrefix } from "../arguments.ts";
 import { confirm, withYes, type YesOptions } from "../confirm.ts";
-import type { Column } from "../output.ts";
+import { type Column, timeText } from "../output.ts";
 import { collectPages } from "../paging.ts";
 import { pastPoint, POINT_FORMS } from "../past-point.ts";
 import { enumName } from "../plain.ts";
@@ -31,6 +31,11 @@ const STATUSES: Readonly<Record<string, ActorStatus>> = {
   held: "ACTOR_STATUS_QUARANTINED",
 };
 
+const ORDERS: Readonly<Record<string, ActorOrder>> = {
+  newest: "ACTOR_ORDER_NEWEST",
+  oldest: "ACTOR_ORDER_OLDEST",
+};
+
 const COLUMNS: readonly Column<Actor>[] = [
   { title: "ADDRESS", value: (actor) => actor.address, isName: true },
   { title: "STATUS", value: (actor) => enumName(actor.status), isStatus: true },
@@ -46,6 +51,7 @@ const COLUMNS: readonly Column<Actor>[] = [
   { title: "VERSION", value: (actor) => actor.version.slice(0, 12), wide: true },
   { title: "FRAME", value: (actor) => actor.frame, wide: true },
   { title: "REASON", value: (actor) => actor.reason, wide: true },
+  { title: "LAST-ACTIVE", value: (actor) => timeText(actor.lastActiveMs) },
 ];
 
 /** Facts that most actors don't have. */
@@ -64,6 +70,7 @@ interface ActorListOptions {
   readonly agent: string;
   readonly keyPrefix: string;
   readonly status?: string;
+  readonly order?: string;
   readonly limit: number;
 }
 
@@ -87,14 +94,20 @@ export function actorCommand(): Command {
         "only actors with this status; held is a deprecated name of quarantined",
       ).choices(Object.keys(STATUSES)),
     )
+    .addOption(
+      new Option("--order <order>", "sort by the last activity, beginning with these").choices(
+        Object.keys(ORDERS),
+      ),
+    )
     .option("--limit <n>", "maximum number of rows", positiveInteger, ROWS_DEFAULT)
     .inWatchedSession(async ({ client, printer }, options: ActorListOptions) => {
       const { agent, keyPrefix } = options;
       // Keys belong to one agent.
       const namespace = options.namespace || (keyPrefix === "" ? "" : "default");
       const status = STATUSES[options.status ?? ""] ?? "ACTOR_STATUS_UNSPECIFIED";
+      const order = ORDERS[options.order ?? ""];
       const rows = await collectPages(options.limit, async (pageSize, pageToken) => {
-        const request = { namespace, agent, keyPrefix, status, pageSize, pageToken };
+        const request = { namespace, agent, keyPrefix, status, order, pageSize, pageToken };
         const page = await client.actors.listActors(request);
         return { items: page.actors, nextPageToken: page.nextPageToken };
       });

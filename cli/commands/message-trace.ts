@@ -140,6 +140,7 @@ const EFFECT_TEXT: Readonly<Partial<Record<TraceEffectKind, string>>> = {
   [TraceEffectKind.EVENT]: "event",
   [TraceEffectKind.TIMER_SET]: "set timer",
   [TraceEffectKind.TIMER_CANCEL]: "cancel timer",
+  [TraceEffectKind.DESTROY]: "destroy",
 };
 
 function effectText({ kind, name }: TraceEffect): string {

@@ -213,6 +213,8 @@ declare module "caxton" {
     variant(flag: string): string | undefined;
     /** Reports an outcome, such as "ordered". `caxton flag report` counts it for each variant that this actor has. */
     outcome(name: string): void;
+    /** Removes this actor with its memory, state and timers, once its open handlers have ended. Later messages go to a new actor. */
+    destroy(): void;
     readonly log: Log;
     /** Returns the time in milliseconds since 1970. The time does not change within a turn. */
     now(): number;

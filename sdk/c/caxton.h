@@ -71,6 +71,9 @@ CAXTON_HOST("nearest")
 int32_t caxton_nearest(const float *query, size_t dimensions, const float *matrix, size_t count, int32_t metric,
                        caxton_neighbour *results, size_t k);
 
+/* Removes this actor with its memory, state and timers, once its open handlers have ended. Later messages go to a new actor. */
+CAXTON_HOST("destroy") void caxton_destroy(void);
+
 enum { CAXTON_DEBUG, CAXTON_INFO, CAXTON_WARN, CAXTON_ERROR };
 
 /* Results of on_message: the handler is done, or it stays open to wait for a reply or a timer. */

@@ -366,3 +366,9 @@ func importState(_, bytes uint32) int32 {
 	}
 	return 1
 }
+
+//go:wasmimport caxton destroy
+func hostDestroy()
+
+// Destroy removes this actor with its memory, state and timers, once its open handlers have ended. Later messages go to a new actor.
+func Destroy() { hostDestroy() }

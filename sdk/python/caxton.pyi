@@ -201,6 +201,8 @@ class Context:
         """Returns this actor's variant of a flag, or None if the agent has no such flag with variants."""
     def outcome(self, name: str) -> None:
         """Reports an outcome, such as "ordered". `caxton flag report` counts it for this actor's variants."""
+    def destroy(self) -> None:
+        """Removes this actor with its memory, state and timers, once its open handlers have ended. Later messages go to a new actor."""
 
 class vectors:
     """A module: `from caxton import vectors`. An `array("f")` is read in place; other vectors are converted for each call.

@@ -26,6 +26,7 @@ pub mod host {
         pub fn flag_get(key: *const u8, key_bytes: usize) -> i32;
         #[link_name = "self"]
         pub fn own_address(buffer: *mut u8, bytes: usize) -> i32;
+        pub fn destroy();
         pub fn nearest(
             query: *const f32,
             dimensions: usize,
@@ -344,6 +345,11 @@ pub fn config_get(key: &[u8]) -> Option<Vec<u8>> {
 /// Returns this actor's variant of a flag, or None if the agent has no such flag with variants.
 pub fn variant(flag: &[u8]) -> Option<Vec<u8>> {
     config_get(&[b"caxton.variant.", flag].concat())
+}
+
+/// Removes this actor with its memory, state and timers, once its open handlers have ended. Later messages go to a new actor.
+pub fn destroy() {
+    unsafe { host::destroy() }
 }
 
 /// Reports an outcome, such as "ordered". `caxton flag report` counts it for each variant that this actor has.

@@ -95,6 +95,8 @@ export const SINCE = {
 
   /** Checkpoint 12. Idle actors sleep in an index, the log has `wake` entries, and packs list their owners. */
   sleepers: 9,
+  /** Actors expire, and destroy themselves. */
+  actorEnds: 9,
 } as const;
 
 export type ClusterFeature = keyof typeof SINCE;

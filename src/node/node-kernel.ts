@@ -75,7 +75,7 @@ export function createKernel(
   const positionIdentity = positionIdentityOf(identity);
   const checkpointMs = config.snapshots.intervalMs;
 
-  const actors = new ActorAdmin(registry, partitions, announcer);
+  const actors = new ActorAdmin(registry, partitions, announcer, clusterVersion);
   const erasure = new Erasure({
     storage,
     tombstones,

@@ -37,7 +37,7 @@ export const ENTRY_WAKE = 11;
 
 /** Flags of ENTRY_WAKE. */
 export const WAKE_HAS_MAIL = 1;
-export const WAKE_IS_ENDING = 2;
+export const WAKE_HEAD_ONLY = 2;
 export const WAKE_MAIL_BYTES = 8;
 export const WAKE_OVERHEAD_BYTES = ENTRY_HEADER_BYTES + WAKE_MAIL_BYTES;
 
@@ -45,8 +45,8 @@ export interface WakeFields {
   readonly address: string;
   /** Later entries may concern the messages in the actor's mailbox up to this `seq`, which may be in pages. */
   readonly mailUpToSeq?: number;
-  /** The next entry removes the actor, so its data is not needed. */
-  readonly isEnding?: boolean;
+  /** The next entry removes the actor, so only the head of its record is needed. */
+  readonly isHeadOnly?: boolean;
 }
 
 /** Sources of an accepted message. The low four bits of the flags of ENTRY_ACCEPTED contain one of these values. */
@@ -195,6 +195,8 @@ export class FrameWriter {
   private readonly view: DataView;
   private position = FRAME_HEADER_BYTES;
   private entries = 0;
+  /** Offset of the newest entry. */
+  entryAt = FRAME_HEADER_BYTES;
   /** Set by the caller, after it has written a turn with short requests. */
   hasShortRequests = false;
   /**
@@ -241,6 +243,7 @@ export class FrameWriter {
     this.view.setUint32(at + 4, payloadBytes, true);
     this.position = at + ENTRY_HEADER_BYTES + payloadBytes;
     this.entries++;
+    this.entryAt = at;
     return at + ENTRY_HEADER_BYTES;
   }
 
@@ -334,8 +337,8 @@ export class FrameWriter {
   }
 
   /** Announces that later entries concern an actor which may have slept. */
-  wake({ address, mailUpToSeq = 0, isEnding = false }: WakeFields): void {
-    const flags = (mailUpToSeq > 0 ? WAKE_HAS_MAIL : 0) | (isEnding ? WAKE_IS_ENDING : 0);
+  wake({ address, mailUpToSeq = 0, isHeadOnly = false }: WakeFields): void {
+    const flags = (mailUpToSeq > 0 ? WAKE_HAS_MAIL : 0) | (isHeadOnly ? WAKE_HEAD_ONLY : 0);
     const fixedBytes = mailUpToSeq > 0 ? WAKE_MAIL_BYTES : 0;
     const at = this.entry(ENTRY_WAKE, flags, 0, fixedBytes + address.length);
     if (mailUpToSeq > 0) this.view.setFloat64(at, mailUpToSeq, true);

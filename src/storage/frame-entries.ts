@@ -24,7 +24,7 @@ import {
   TURN_FIXED_BYTES,
   TURN_OPEN,
   WAKE_HAS_MAIL,
-  WAKE_IS_ENDING,
+  WAKE_HEAD_ONLY,
   WAKE_MAIL_BYTES,
   type WakeFields,
   UPGRADE_REPLACEMENT,
@@ -303,7 +303,7 @@ function readWake(frame: Buffer, at: number): WakeFields {
   return {
     address: frame.toString("latin1", from, to),
     mailUpToSeq: hasMail ? frame.readDoubleLE(body) : 0,
-    isEnding: (flags & WAKE_IS_ENDING) !== 0,
+    isHeadOnly: (flags & WAKE_HEAD_ONLY) !== 0,
   };
 }
 

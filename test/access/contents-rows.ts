@@ -84,7 +84,7 @@ const MANIFEST = "config header tool";
 
 const WITHOUT_CONTENTS = `
   GetActivity DeleteAgent ListVersions RollBackAgent GetRollout PauseRollout ResumeRollout PromoteRollout AbortRollout SendMessage
-  DeleteActor ResetActor RetryDeadLetter DropDeadLetter ListSchedules PauseSchedule ResumeSchedule TriggerSchedule GetFlagReport GetTree
+  DeleteActor DeleteActors ResetActor RetryDeadLetter DropDeadLetter ListSchedules PauseSchedule ResumeSchedule TriggerSchedule GetFlagReport GetTree
   GetStatus ListNodes GetConfig ReloadConfig GetPause ResumeServer GetBackupStatus GetAdvice GetVersion GetCluster DrainNode UndrainNode
   RemoveNode TransferLeadership CreateToken CreateUserToken ListTokens RevokeToken SetSecret ListSecrets RemoveSecret GetCaller
   CheckPermission CreateGrant ListGrants RevokeGrant SetRole ListRoles DeleteRole SetNamespace GetNamespace ListNamespaces DeleteNamespace

@@ -90,6 +90,10 @@ export const rowsFor = (isCluster: boolean): Readonly<Record<string, Row>> => {
       request: { address: "pay/ledger/absent" },
       fails: "ACTOR_NOT_FOUND",
     },
+    DeleteActors: {
+      needs: "agents.deploy",
+      request: { namespace: "pay", agent: "ledger", keyPrefix: "absent" },
+    },
     // Both also need contents.read.
     RevertActor: {
       needs: "agents.operate",

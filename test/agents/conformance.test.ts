@@ -21,6 +21,7 @@
  * | config NAME, flag NAME              |                                                               | value or none; true or false |
  * | variant FLAG, outcome NAME          | a component has no kit, and uses `config` and `emit`          | variant or none; ok      |
  * | nearest METRIC                      | searches 2 of (6 8) (3 0) (24 7) for (3 4); not in a component | `INDEX:SCORE `, the score times 10 |
+ * | destroy                             |                                                               | ok                       |
  * | count N                             | adds to a number in memory                                    | the number               |
  * | count-fail N                        | adds, then fails                                              |                          |
  * | refuse TEXT                         | refuses the message for good                                  |                          |
@@ -447,6 +448,10 @@ describe.each(PROBES)("%s", (name) => {
       expect(effectsOf(`${outcome}ordered `)).toEqual([
         { kind: "emit", key: Buffer.from("caxton.outcome.ordered"), value: Buffer.alloc(0) },
       ]);
+    });
+
+    test("how to destroy itself", () => {
+      expect(effectsOf("destroy")).toEqual([{ kind: "destroy" }]);
     });
 
     test("its address, however long", () => {

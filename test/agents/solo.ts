@@ -22,6 +22,7 @@ import {
   EFFECT_AT_KIND,
   EFFECT_AT_NUMBER,
   EFFECT_AT_SHORT,
+  EFFECT_DESTROY,
   EFFECT_EMIT,
   EFFECT_KEYED_HEADER_BYTES,
   EFFECT_REPLY,
@@ -71,7 +72,8 @@ export type Effect =
       readonly delayMs: number;
       readonly content: Buffer;
     }
-  | { readonly kind: "cancel"; readonly id: bigint };
+  | { readonly kind: "cancel"; readonly id: bigint }
+  | { readonly kind: "destroy" };
 
 export interface Turn {
   readonly isOpen: boolean;
@@ -368,6 +370,8 @@ function decodeEffect(bytes: Buffer, at: number): Effect {
     }
     case EFFECT_TIMER_CANCEL:
       return { kind: "cancel", id: bytes.readBigUInt64LE(at + EFFECT_TIMER_AT_ID) };
+    case EFFECT_DESTROY:
+      return { kind: "destroy" };
     default:
       throw new Error(`effect of kind ${kind}`);
   }

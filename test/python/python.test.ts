@@ -224,6 +224,21 @@ describe("an agent in Python", () => {
     expect((await caxton("flag report tested prompt")).stdout).toMatch(/short .* ordered=1\n/);
   });
 
+  test("destroys itself after its handler", async () => {
+    const source = `
+seen = []
+async def handle(message, ctx):
+    seen.append(message.text)
+    if message.text == "last":
+        ctx.destroy()
+        await ctx.sleep(0.001)
+    return ",".join(seen)
+`;
+    await deploy("ending.py", source);
+    const texts = ["first", "last", "again"].map((text) => wire.askText("default/ending/x", text));
+    expect(await Promise.all(texts)).toEqual(["first", "first,last", "again"]);
+  });
+
   test("gives each actor its own random numbers", async () => {
     const numbers = await Promise.all(
       ["a", "b"].map((key) => wire.askText(`default/shop/${key}`, "number")),

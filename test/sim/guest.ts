@@ -26,6 +26,7 @@ interface HostCalls {
   emit(topic: number, topicLen: number, ptr: number, len: number): void;
   timer_set(id: bigint, delayMs: number, ptr: number, len: number): void;
   timer_cancel(id: bigint): void;
+  destroy(): void;
   log(level: number, ptr: number, len: number): void;
   config_get(key: number, keyLen: number, buf: number, bufLen: number): number;
   now(): number;
@@ -177,6 +178,10 @@ export class Guest {
 
   cancelTimer(id: number): void {
     this.host.timer_cancel(BigInt(id));
+  }
+
+  destroy(): void {
+    this.host.destroy();
   }
 
   log(text: string): void {

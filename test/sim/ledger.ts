@@ -208,7 +208,7 @@ export class Ledger {
   private visitor(partition: number, book: Book): EntryVisitor {
     const { coverage } = this.ports;
     return {
-      wake: () => coverage.hit("wake entry"),
+      wake: ({ isHeadOnly }) => coverage.hit(isHeadOnly ? "sleeper expired" : "wake entry"),
       accepted: (flags, source, _incarnation, n, frame, offset, length) => {
         this.take(partition, book, flags, source, n, frame.subarray(offset, offset + length));
       },
@@ -463,6 +463,12 @@ export class Ledger {
         return;
       case "delete":
         if (actors.delete(control.actor)) coverage.hit("actor deleted");
+        this.removed.add(control.actor);
+        return;
+      case "expire":
+      case "destroy":
+        coverage.hit(control.kind === "expire" ? "actor expired" : "actor destroyed");
+        actors.delete(control.actor);
         this.removed.add(control.actor);
         return;
       case "reset":

@@ -26,7 +26,7 @@ export type Op =
   | { readonly op: "wait" }
   /** Sends a message to a random actor, which continues the walk with one step fewer. */
   | { readonly op: "walk"; readonly steps: number; readonly keys: number }
-  | { readonly op: "log" }
+  | { readonly op: "log" | "destroy" }
   | { readonly op: Deed };
 
 /** Kinds of misbehaviour of an agent. */

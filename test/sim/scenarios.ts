@@ -17,6 +17,7 @@ const PLAIN: Partial<Swarm> = {
   ...{ partitions: 2, workers: 2, keys: 3, requests: 40, streamed: 0, badHandlers: 0 },
   ...{ loadMs: 2000, faultEveryMs: 100, appendMs: 5, releaseEveryMs: undefined },
   ...{ hasNamespaces: false, hasQuotas: false, hasReverts: false, hasDeletions: false },
+  hasEnds: false,
   faults: new Set(),
 };
 const CLUSTER: Partial<Swarm> = { ...PLAIN, nodes: 3, standbys: 1, requests: 15, loadMs: 4000 };

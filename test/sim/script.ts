@@ -164,6 +164,9 @@ function runOp(memory: Memory, guest: Guest, handler: string, op: Op): void {
       guest.send(to, { ops: [{ ...op, steps: op.steps - 1 }] });
       return;
     }
+    case "destroy":
+      guest.destroy();
+      return;
     case "log":
       guest.log(`handled ${memory.turns}`);
       return;

@@ -79,6 +79,8 @@ export interface Swarm {
   readonly hasQuotas: boolean;
   /** True if operators delete actors, and have partitions renew their checkpoints. */
   readonly hasDeletions: boolean;
+  /** True if actors expire, and destroy themselves. */
+  readonly hasEnds: boolean;
   /** True if an operator reverts and forks actors. */
   readonly hasReverts: boolean;
   readonly appendMs: number;
@@ -141,6 +143,7 @@ export function drawSwarm(seed: number): Swarm {
     releaseEveryMs: fork(seed, "releases").chance(RELEASES_SHARE) ? loadMs / 40 : undefined,
     hasNamespaces: Math.floor(seed / 10) % 10 === 2,
     hasQuotas: [5, 8].includes(Math.floor(seed / 5) % 20),
+    hasEnds: seed % 7 === 3,
     hasReverts: (seed + 6) % 100 < 10,
     hasDeletions: Math.floor(seed / 100) % 10 === 9,
     appendMs: pick(random, [0.2, 1, 5, 30]),

@@ -116,7 +116,7 @@ export class Workload {
       const then = leaf ? [] : this.ops(self, depth + 1);
       return [{ op: "sleep", ms: random.below(200), then }];
     }
-    return [{ op: "log" }];
+    return [{ op: this.swarm.hasEnds && chance > 0.95 ? "destroy" : "log" }];
   }
 
   private ask(self: string, depth: number): Op {

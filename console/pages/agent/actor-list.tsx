@@ -1,4 +1,4 @@
-/** Lists of actors, in the order of their addresses. */
+/** Lists of actors, in the order of their addresses or of their last activity. */
 import type { VNode } from "preact";
 import type { Actor, ListActorsResponse } from "../../../src/gen/caxton/v1/actor.ts";
 import { call, type Query } from "../../api/client.ts";
@@ -6,7 +6,7 @@ import type { Json } from "../../api/json.ts";
 import { SELDOM_MS, useLoad } from "../../api/load.ts";
 import { Command } from "../../ui/command.tsx";
 import { bytesText, commandText, headline, shortVersion, wholeNumber } from "../../ui/format.ts";
-import { Badge, Card, Filter, Party } from "../../ui/parts.tsx";
+import { Badge, Card, Filter, Party, Time } from "../../ui/parts.tsx";
 import { actorHref, route } from "../../ui/route.ts";
 import { Loaded } from "../../ui/states.tsx";
 import { type Column, Pager, Table } from "../../ui/table.tsx";
@@ -28,6 +28,7 @@ const COLUMNS: readonly Column<Json<Actor>>[] = [
   ],
   ["Status", ({ status }) => <Badge text={status} />],
   ["Version", ({ version }) => <code>{shortVersion(version)}</code>],
+  ["Last active", ({ lastActiveMs }) => <Time ms={lastActiveMs} />],
   ["Turns", ({ turns }) => wholeNumber(turns), "number"],
   ["Mailbox", ({ mailboxMessages }) => wholeNumber(mailboxMessages), "number"],
   ["Timers", ({ timers }) => wholeNumber(timers), "number"],
@@ -59,8 +60,8 @@ export function ActorList({
   namespace,
   agent,
 }: Readonly<Record<"namespace" | "agent", string>>): VNode {
-  const { key: keyPrefix, status, page: pageToken } = route.value.query;
-  const query = { namespace, agent, keyPrefix, status, pageToken };
+  const { key: keyPrefix, status, order, page: pageToken } = route.value.query;
+  const query = { namespace, agent, keyPrefix, status, order, pageToken };
   const found = useLoad([query], (signal) => list(query, signal), SELDOM_MS);
   const empty = (
     <>
@@ -75,6 +76,7 @@ export function ActorList({
         <>
           <Filter label="Start of the key" name="key" />
           <Filter label="Status" name="status" choices={STATUSES} />
+          <Filter label="First by activity" name="order" choices={["newest", "oldest"]} />
         </>
       }
     >
@@ -87,7 +89,13 @@ export function ActorList({
         )}
       </Loaded>
       <Command
-        text={commandText("actor list", [], { namespace, agent, "key-prefix": keyPrefix, status })}
+        text={commandText("actor list", [], {
+          namespace,
+          agent,
+          "key-prefix": keyPrefix,
+          status,
+          order,
+        })}
       />
     </Card>
   );

@@ -222,6 +222,11 @@ export class HandlerContext implements Context {
     this.emit(`caxton.outcome.${name}`, "");
   }
 
+  destroy(): void {
+    requireAlive(this.handler);
+    host.destroy();
+  }
+
   now(): number {
     return host.now();
   }

@@ -35,6 +35,7 @@ export interface HostFunctions {
    */
   timerSet(id: number, delayMs: number, everyMs: number, isOfActor: 0 | 1): void;
   timerCancel(id: number): void;
+  destroy(): void;
   log(level: number, text: string): void;
   now(): number;
   random(): number;

@@ -38,3 +38,5 @@ export declare function flagGet(key: usize, keyBytes: i32): i32;
 export declare function self(buffer: usize, bufferBytes: i32): i32;
 @external("caxton", "nearest")
 export declare function nearest(query: usize, dimensions: i32, matrix: usize, count: i32, metric: i32, results: usize, k: i32): i32;
+@external("caxton", "destroy")
+export declare function destroy(): void;

@@ -271,3 +271,8 @@ export namespace console {
     writeLog(ERROR, text);
   }
 }
+
+/** Removes this actor with its memory, state and timers, once its open handlers have ended. Later messages go to a new actor. */
+export function destroy(): void {
+  host.destroy();
+}

@@ -94,6 +94,57 @@ func (ActorStatus) EnumDescriptor() ([]byte, []int) {
 	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{0}
 }
 
+type ActorOrder int32
+
+const (
+	ActorOrder_ACTOR_ORDER_UNSPECIFIED ActorOrder = 0
+	// The actor that was active last comes first.
+	ActorOrder_ACTOR_ORDER_NEWEST ActorOrder = 1
+	// The actor that has been idle for the longest time comes first.
+	ActorOrder_ACTOR_ORDER_OLDEST ActorOrder = 2
+)
+
+// Enum value maps for ActorOrder.
+var (
+	ActorOrder_name = map[int32]string{
+		0: "ACTOR_ORDER_UNSPECIFIED",
+		1: "ACTOR_ORDER_NEWEST",
+		2: "ACTOR_ORDER_OLDEST",
+	}
+	ActorOrder_value = map[string]int32{
+		"ACTOR_ORDER_UNSPECIFIED": 0,
+		"ACTOR_ORDER_NEWEST":      1,
+		"ACTOR_ORDER_OLDEST":      2,
+	}
+)
+
+func (x ActorOrder) Enum() *ActorOrder {
+	p := new(ActorOrder)
+	*p = x
+	return p
+}
+
+func (x ActorOrder) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ActorOrder) Descriptor() protoreflect.EnumDescriptor {
+	return file_caxton_v1_actor_proto_enumTypes[1].Descriptor()
+}
+
+func (ActorOrder) Type() protoreflect.EnumType {
+	return &file_caxton_v1_actor_proto_enumTypes[1]
+}
+
+func (x ActorOrder) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ActorOrder.Descriptor instead.
+func (ActorOrder) EnumDescriptor() ([]byte, []int) {
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{1}
+}
+
 type WaitKind int32
 
 const (
@@ -143,11 +194,11 @@ func (x WaitKind) String() string {
 }
 
 func (WaitKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_caxton_v1_actor_proto_enumTypes[1].Descriptor()
+	return file_caxton_v1_actor_proto_enumTypes[2].Descriptor()
 }
 
 func (WaitKind) Type() protoreflect.EnumType {
-	return &file_caxton_v1_actor_proto_enumTypes[1]
+	return &file_caxton_v1_actor_proto_enumTypes[2]
 }
 
 func (x WaitKind) Number() protoreflect.EnumNumber {
@@ -156,7 +207,7 @@ func (x WaitKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WaitKind.Descriptor instead.
 func (WaitKind) EnumDescriptor() ([]byte, []int) {
-	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{1}
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{2}
 }
 
 type LastingEffectKind int32
@@ -195,11 +246,11 @@ func (x LastingEffectKind) String() string {
 }
 
 func (LastingEffectKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_caxton_v1_actor_proto_enumTypes[2].Descriptor()
+	return file_caxton_v1_actor_proto_enumTypes[3].Descriptor()
 }
 
 func (LastingEffectKind) Type() protoreflect.EnumType {
-	return &file_caxton_v1_actor_proto_enumTypes[2]
+	return &file_caxton_v1_actor_proto_enumTypes[3]
 }
 
 func (x LastingEffectKind) Number() protoreflect.EnumNumber {
@@ -208,7 +259,7 @@ func (x LastingEffectKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LastingEffectKind.Descriptor instead.
 func (LastingEffectKind) EnumDescriptor() ([]byte, []int) {
-	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{2}
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{3}
 }
 
 type Actor struct {
@@ -240,7 +291,9 @@ type Actor struct {
 	// "open-handler" or "timers" if these keep it on its old version. Otherwise empty.
 	UpgradeWaitsFor string `protobuf:"bytes,18,opt,name=upgrade_waits_for,json=upgradeWaitsFor,proto3" json:"upgrade_waits_for,omitempty"`
 	// The frame of its newest turn, which tells it from a deleted actor with as many turns. 0 once its image includes this turn.
-	TurnFrame     int64 `protobuf:"varint,19,opt,name=turn_frame,json=turnFrame,proto3" json:"turn_frame,omitempty"`
+	TurnFrame int64 `protobuf:"varint,19,opt,name=turn_frame,json=turnFrame,proto3" json:"turn_frame,omitempty"`
+	// Time of its newest turn, failed turn or revert. 0 if its node has an earlier release.
+	LastActiveMs  int64 `protobuf:"varint,20,opt,name=last_active_ms,json=lastActiveMs,proto3" json:"last_active_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -408,6 +461,13 @@ func (x *Actor) GetTurnFrame() int64 {
 	return 0
 }
 
+func (x *Actor) GetLastActiveMs() int64 {
+	if x != nil {
+		return x.LastActiveMs
+	}
+	return 0
+}
+
 type ListActorsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Empty lists all.
@@ -422,7 +482,9 @@ type ListActorsRequest struct {
 	// Only actors that have an `upgrade_failure`.
 	UpgradeFailed *bool `protobuf:"varint,7,opt,name=upgrade_failed,json=upgradeFailed,proto3,oneof" json:"upgrade_failed,omitempty"`
 	// In the order of the addresses. Otherwise the partitions follow each other, which is faster for large pages.
-	Sorted        *bool `protobuf:"varint,8,opt,name=sorted,proto3,oneof" json:"sorted,omitempty"`
+	Sorted *bool `protobuf:"varint,8,opt,name=sorted,proto3,oneof" json:"sorted,omitempty"`
+	// Sorts by the last activity instead.
+	Order         *ActorOrder `protobuf:"varint,9,opt,name=order,proto3,enum=caxton.v1.ActorOrder,oneof" json:"order,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -511,6 +573,13 @@ func (x *ListActorsRequest) GetSorted() bool {
 		return *x.Sorted
 	}
 	return false
+}
+
+func (x *ListActorsRequest) GetOrder() ActorOrder {
+	if x != nil && x.Order != nil {
+		return *x.Order
+	}
+	return ActorOrder_ACTOR_ORDER_UNSPECIFIED
 }
 
 type ListActorsResponse struct {
@@ -929,6 +998,164 @@ func (x *DeleteActorResponse) GetArchiveErasedByMs() int64 {
 	return 0
 }
 
+type DeleteActorsRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Agent     string                 `protobuf:"bytes,2,opt,name=agent,proto3" json:"agent,omitempty"`
+	// Must not be empty.
+	KeyPrefix string `protobuf:"bytes,3,opt,name=key_prefix,json=keyPrefix,proto3" json:"key_prefix,omitempty"`
+	// Only lists the actors.
+	DryRun bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// 0 means 100; at most 1,000.
+	PageSize      uint32 `protobuf:"varint,5,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	PageToken     string `protobuf:"bytes,6,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteActorsRequest) Reset() {
+	*x = DeleteActorsRequest{}
+	mi := &file_caxton_v1_actor_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteActorsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteActorsRequest) ProtoMessage() {}
+
+func (x *DeleteActorsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_actor_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteActorsRequest.ProtoReflect.Descriptor instead.
+func (*DeleteActorsRequest) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *DeleteActorsRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *DeleteActorsRequest) GetAgent() string {
+	if x != nil {
+		return x.Agent
+	}
+	return ""
+}
+
+func (x *DeleteActorsRequest) GetKeyPrefix() string {
+	if x != nil {
+		return x.KeyPrefix
+	}
+	return ""
+}
+
+func (x *DeleteActorsRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *DeleteActorsRequest) GetPageSize() uint32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *DeleteActorsRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+type DeleteActorsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The actors that this call has deleted, or would delete.
+	Addresses []string `protobuf:"bytes,1,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	// Empty at the end.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// As in DeleteActorResponse. 0 in a dry run.
+	ErasedByMs        int64 `protobuf:"varint,3,opt,name=erased_by_ms,json=erasedByMs,proto3" json:"erased_by_ms,omitempty"`
+	ArchiveErasedByMs int64 `protobuf:"varint,4,opt,name=archive_erased_by_ms,json=archiveErasedByMs,proto3" json:"archive_erased_by_ms,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *DeleteActorsResponse) Reset() {
+	*x = DeleteActorsResponse{}
+	mi := &file_caxton_v1_actor_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteActorsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteActorsResponse) ProtoMessage() {}
+
+func (x *DeleteActorsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_actor_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteActorsResponse.ProtoReflect.Descriptor instead.
+func (*DeleteActorsResponse) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *DeleteActorsResponse) GetAddresses() []string {
+	if x != nil {
+		return x.Addresses
+	}
+	return nil
+}
+
+func (x *DeleteActorsResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
+func (x *DeleteActorsResponse) GetErasedByMs() int64 {
+	if x != nil {
+		return x.ErasedByMs
+	}
+	return 0
+}
+
+func (x *DeleteActorsResponse) GetArchiveErasedByMs() int64 {
+	if x != nil {
+		return x.ArchiveErasedByMs
+	}
+	return 0
+}
+
 type ResetActorRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Address       string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
@@ -938,7 +1165,7 @@ type ResetActorRequest struct {
 
 func (x *ResetActorRequest) Reset() {
 	*x = ResetActorRequest{}
-	mi := &file_caxton_v1_actor_proto_msgTypes[10]
+	mi := &file_caxton_v1_actor_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -950,7 +1177,7 @@ func (x *ResetActorRequest) String() string {
 func (*ResetActorRequest) ProtoMessage() {}
 
 func (x *ResetActorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_actor_proto_msgTypes[10]
+	mi := &file_caxton_v1_actor_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -963,7 +1190,7 @@ func (x *ResetActorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetActorRequest.ProtoReflect.Descriptor instead.
 func (*ResetActorRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{10}
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ResetActorRequest) GetAddress() string {
@@ -982,7 +1209,7 @@ type ResetActorResponse struct {
 
 func (x *ResetActorResponse) Reset() {
 	*x = ResetActorResponse{}
-	mi := &file_caxton_v1_actor_proto_msgTypes[11]
+	mi := &file_caxton_v1_actor_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -994,7 +1221,7 @@ func (x *ResetActorResponse) String() string {
 func (*ResetActorResponse) ProtoMessage() {}
 
 func (x *ResetActorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_actor_proto_msgTypes[11]
+	mi := &file_caxton_v1_actor_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1007,7 +1234,7 @@ func (x *ResetActorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetActorResponse.ProtoReflect.Descriptor instead.
 func (*ResetActorResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{11}
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ResetActorResponse) GetActor() *Actor {
@@ -1031,7 +1258,7 @@ type RevertActorRequest struct {
 
 func (x *RevertActorRequest) Reset() {
 	*x = RevertActorRequest{}
-	mi := &file_caxton_v1_actor_proto_msgTypes[12]
+	mi := &file_caxton_v1_actor_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1043,7 +1270,7 @@ func (x *RevertActorRequest) String() string {
 func (*RevertActorRequest) ProtoMessage() {}
 
 func (x *RevertActorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_actor_proto_msgTypes[12]
+	mi := &file_caxton_v1_actor_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1056,7 +1283,7 @@ func (x *RevertActorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevertActorRequest.ProtoReflect.Descriptor instead.
 func (*RevertActorRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{12}
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RevertActorRequest) GetAddress() string {
@@ -1116,7 +1343,7 @@ type RevertActorResponse struct {
 
 func (x *RevertActorResponse) Reset() {
 	*x = RevertActorResponse{}
-	mi := &file_caxton_v1_actor_proto_msgTypes[13]
+	mi := &file_caxton_v1_actor_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1128,7 +1355,7 @@ func (x *RevertActorResponse) String() string {
 func (*RevertActorResponse) ProtoMessage() {}
 
 func (x *RevertActorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_actor_proto_msgTypes[13]
+	mi := &file_caxton_v1_actor_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1141,7 +1368,7 @@ func (x *RevertActorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevertActorResponse.ProtoReflect.Descriptor instead.
 func (*RevertActorResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{13}
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RevertActorResponse) GetActor() *Actor {
@@ -1253,7 +1480,7 @@ type CopiedState struct {
 
 func (x *CopiedState) Reset() {
 	*x = CopiedState{}
-	mi := &file_caxton_v1_actor_proto_msgTypes[14]
+	mi := &file_caxton_v1_actor_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1265,7 +1492,7 @@ func (x *CopiedState) String() string {
 func (*CopiedState) ProtoMessage() {}
 
 func (x *CopiedState) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_actor_proto_msgTypes[14]
+	mi := &file_caxton_v1_actor_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1278,7 +1505,7 @@ func (x *CopiedState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopiedState.ProtoReflect.Descriptor instead.
 func (*CopiedState) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{14}
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CopiedState) GetTurn() int64 {
@@ -1339,7 +1566,7 @@ type LastingEffect struct {
 
 func (x *LastingEffect) Reset() {
 	*x = LastingEffect{}
-	mi := &file_caxton_v1_actor_proto_msgTypes[15]
+	mi := &file_caxton_v1_actor_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1351,7 +1578,7 @@ func (x *LastingEffect) String() string {
 func (*LastingEffect) ProtoMessage() {}
 
 func (x *LastingEffect) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_actor_proto_msgTypes[15]
+	mi := &file_caxton_v1_actor_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1364,7 +1591,7 @@ func (x *LastingEffect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LastingEffect.ProtoReflect.Descriptor instead.
 func (*LastingEffect) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{15}
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *LastingEffect) GetKind() LastingEffectKind {
@@ -1416,7 +1643,7 @@ type ForkActorRequest struct {
 
 func (x *ForkActorRequest) Reset() {
 	*x = ForkActorRequest{}
-	mi := &file_caxton_v1_actor_proto_msgTypes[16]
+	mi := &file_caxton_v1_actor_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1428,7 +1655,7 @@ func (x *ForkActorRequest) String() string {
 func (*ForkActorRequest) ProtoMessage() {}
 
 func (x *ForkActorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_actor_proto_msgTypes[16]
+	mi := &file_caxton_v1_actor_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1441,7 +1668,7 @@ func (x *ForkActorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkActorRequest.ProtoReflect.Descriptor instead.
 func (*ForkActorRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{16}
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ForkActorRequest) GetAddress() string {
@@ -1485,7 +1712,7 @@ type ForkActorResponse struct {
 
 func (x *ForkActorResponse) Reset() {
 	*x = ForkActorResponse{}
-	mi := &file_caxton_v1_actor_proto_msgTypes[17]
+	mi := &file_caxton_v1_actor_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1497,7 +1724,7 @@ func (x *ForkActorResponse) String() string {
 func (*ForkActorResponse) ProtoMessage() {}
 
 func (x *ForkActorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_actor_proto_msgTypes[17]
+	mi := &file_caxton_v1_actor_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1510,7 +1737,7 @@ func (x *ForkActorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkActorResponse.ProtoReflect.Descriptor instead.
 func (*ForkActorResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{17}
+	return file_caxton_v1_actor_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ForkActorResponse) GetActor() *Actor {
@@ -1538,7 +1765,7 @@ var File_caxton_v1_actor_proto protoreflect.FileDescriptor
 
 const file_caxton_v1_actor_proto_rawDesc = "" +
 	"\n" +
-	"\x15caxton/v1/actor.proto\x12\tcaxton.v1\x1a\x1acaxton/v1/past_point.proto\x1a\x1cgoogle/api/annotations.proto\"\xe7\x04\n" +
+	"\x15caxton/v1/actor.proto\x12\tcaxton.v1\x1a\x1acaxton/v1/past_point.proto\x1a\x1cgoogle/api/annotations.proto\"\x8d\x05\n" +
 	"\x05Actor\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12.\n" +
@@ -1562,7 +1789,8 @@ const file_caxton_v1_actor_proto_rawDesc = "" +
 	"\x13restorable_until_ms\x18\x11 \x01(\x03R\x11restorableUntilMs\x12*\n" +
 	"\x11upgrade_waits_for\x18\x12 \x01(\tR\x0fupgradeWaitsFor\x12\x1d\n" +
 	"\n" +
-	"turn_frame\x18\x13 \x01(\x03R\tturnFrame\"\xcd\x02\n" +
+	"turn_frame\x18\x13 \x01(\x03R\tturnFrame\x12$\n" +
+	"\x0elast_active_ms\x18\x14 \x01(\x03R\flastActiveMs\"\x89\x03\n" +
 	"\x11ListActorsRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x14\n" +
 	"\x05agent\x18\x02 \x01(\tR\x05agent\x12.\n" +
@@ -1573,10 +1801,12 @@ const file_caxton_v1_actor_proto_rawDesc = "" +
 	"\n" +
 	"key_prefix\x18\x06 \x01(\tH\x00R\tkeyPrefix\x88\x01\x01\x12*\n" +
 	"\x0eupgrade_failed\x18\a \x01(\bH\x01R\rupgradeFailed\x88\x01\x01\x12\x1b\n" +
-	"\x06sorted\x18\b \x01(\bH\x02R\x06sorted\x88\x01\x01B\r\n" +
+	"\x06sorted\x18\b \x01(\bH\x02R\x06sorted\x88\x01\x01\x120\n" +
+	"\x05order\x18\t \x01(\x0e2\x15.caxton.v1.ActorOrderH\x03R\x05order\x88\x01\x01B\r\n" +
 	"\v_key_prefixB\x11\n" +
 	"\x0f_upgrade_failedB\t\n" +
-	"\a_sorted\"f\n" +
+	"\a_sortedB\b\n" +
+	"\x06_order\"f\n" +
 	"\x12ListActorsResponse\x12(\n" +
 	"\x06actors\x18\x01 \x03(\v2\x10.caxton.v1.ActorR\x06actors\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"+\n" +
@@ -1601,7 +1831,22 @@ const file_caxton_v1_actor_proto_rawDesc = "" +
 	"\aexisted\x18\x01 \x01(\bR\aexisted\x12 \n" +
 	"\ferased_by_ms\x18\x02 \x01(\x03R\n" +
 	"erasedByMs\x12/\n" +
-	"\x14archive_erased_by_ms\x18\x03 \x01(\x03R\x11archiveErasedByMs\"-\n" +
+	"\x14archive_erased_by_ms\x18\x03 \x01(\x03R\x11archiveErasedByMs\"\xbd\x01\n" +
+	"\x13DeleteActorsRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x14\n" +
+	"\x05agent\x18\x02 \x01(\tR\x05agent\x12\x1d\n" +
+	"\n" +
+	"key_prefix\x18\x03 \x01(\tR\tkeyPrefix\x12\x17\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun\x12\x1b\n" +
+	"\tpage_size\x18\x05 \x01(\rR\bpageSize\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x06 \x01(\tR\tpageToken\"\xaf\x01\n" +
+	"\x14DeleteActorsResponse\x12\x1c\n" +
+	"\taddresses\x18\x01 \x03(\tR\taddresses\x12&\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12 \n" +
+	"\ferased_by_ms\x18\x03 \x01(\x03R\n" +
+	"erasedByMs\x12/\n" +
+	"\x14archive_erased_by_ms\x18\x04 \x01(\x03R\x11archiveErasedByMs\"-\n" +
 	"\x11ResetActorRequest\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\"<\n" +
 	"\x12ResetActorResponse\x12&\n" +
@@ -1664,7 +1909,12 @@ const file_caxton_v1_actor_proto_rawDesc = "" +
 	"\x14ACTOR_STATUS_BACKOFF\x10\x04\x12\x1c\n" +
 	"\x18ACTOR_STATUS_QUARANTINED\x10\x05\x12\x19\n" +
 	"\x11ACTOR_STATUS_HELD\x10\x05\x1a\x02\b\x01\x12\x1b\n" +
-	"\x17ACTOR_STATUS_RECOVERING\x10\x06\x1a\x02\x10\x01*\xa6\x01\n" +
+	"\x17ACTOR_STATUS_RECOVERING\x10\x06\x1a\x02\x10\x01*Y\n" +
+	"\n" +
+	"ActorOrder\x12\x1b\n" +
+	"\x17ACTOR_ORDER_UNSPECIFIED\x10\x00\x12\x16\n" +
+	"\x12ACTOR_ORDER_NEWEST\x10\x01\x12\x16\n" +
+	"\x12ACTOR_ORDER_OLDEST\x10\x02*\xa6\x01\n" +
 	"\bWaitKind\x12\x19\n" +
 	"\x15WAIT_KIND_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11WAIT_KIND_HANDLER\x10\x01\x12\x13\n" +
@@ -1677,13 +1927,14 @@ const file_caxton_v1_actor_proto_rawDesc = "" +
 	"\x1fLASTING_EFFECT_KIND_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18LASTING_EFFECT_KIND_SEND\x10\x01\x12\x1d\n" +
 	"\x19LASTING_EFFECT_KIND_EVENT\x10\x02\x12\x1c\n" +
-	"\x18LASTING_EFFECT_KIND_HTTP\x10\x032\xcd\x06\n" +
+	"\x18LASTING_EFFECT_KIND_HTTP\x10\x032\xc0\a\n" +
 	"\fActorService\x12a\n" +
 	"\n" +
 	"ListActors\x12\x1c.caxton.v1.ListActorsRequest\x1a\x1d.caxton.v1.ListActorsResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/actors\x12k\n" +
 	"\bGetActor\x12\x1a.caxton.v1.GetActorRequest\x1a\x1b.caxton.v1.GetActorResponse\"&\x82\xd3\xe4\x93\x02 \x12\x1e/api/v1/actors/{address=*/*/*}\x12\x82\x01\n" +
 	"\fReleaseActor\x12\x1e.caxton.v1.ReleaseActorRequest\x1a\x1f.caxton.v1.ReleaseActorResponse\"1\x82\xd3\xe4\x93\x02+:\x01*\"&/api/v1/actors/{address=*/*/*}:release\x12t\n" +
-	"\vDeleteActor\x12\x1d.caxton.v1.DeleteActorRequest\x1a\x1e.caxton.v1.DeleteActorResponse\"&\x82\xd3\xe4\x93\x02 *\x1e/api/v1/actors/{address=*/*/*}\x12z\n" +
+	"\vDeleteActor\x12\x1d.caxton.v1.DeleteActorRequest\x1a\x1e.caxton.v1.DeleteActorResponse\"&\x82\xd3\xe4\x93\x02 *\x1e/api/v1/actors/{address=*/*/*}\x12q\n" +
+	"\fDeleteActors\x12\x1e.caxton.v1.DeleteActorsRequest\x1a\x1f.caxton.v1.DeleteActorsResponse\" \x82\xd3\xe4\x93\x02\x1a:\x01*\"\x15/api/v1/actors:delete\x12z\n" +
 	"\n" +
 	"ResetActor\x12\x1c.caxton.v1.ResetActorRequest\x1a\x1d.caxton.v1.ResetActorResponse\"/\x82\xd3\xe4\x93\x02):\x01*\"$/api/v1/actors/{address=*/*/*}:reset\x12~\n" +
 	"\vRevertActor\x12\x1d.caxton.v1.RevertActorRequest\x1a\x1e.caxton.v1.RevertActorResponse\"0\x82\xd3\xe4\x93\x02*:\x01*\"%/api/v1/actors/{address=*/*/*}:revert\x12v\n" +
@@ -1704,68 +1955,74 @@ func file_caxton_v1_actor_proto_rawDescGZIP() []byte {
 	return file_caxton_v1_actor_proto_rawDescData
 }
 
-var file_caxton_v1_actor_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_caxton_v1_actor_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_caxton_v1_actor_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_caxton_v1_actor_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_caxton_v1_actor_proto_goTypes = []any{
 	(ActorStatus)(0),             // 0: caxton.v1.ActorStatus
-	(WaitKind)(0),                // 1: caxton.v1.WaitKind
-	(LastingEffectKind)(0),       // 2: caxton.v1.LastingEffectKind
-	(*Actor)(nil),                // 3: caxton.v1.Actor
-	(*ListActorsRequest)(nil),    // 4: caxton.v1.ListActorsRequest
-	(*ListActorsResponse)(nil),   // 5: caxton.v1.ListActorsResponse
-	(*GetActorRequest)(nil),      // 6: caxton.v1.GetActorRequest
-	(*GetActorResponse)(nil),     // 7: caxton.v1.GetActorResponse
-	(*Wait)(nil),                 // 8: caxton.v1.Wait
-	(*ReleaseActorRequest)(nil),  // 9: caxton.v1.ReleaseActorRequest
-	(*ReleaseActorResponse)(nil), // 10: caxton.v1.ReleaseActorResponse
-	(*DeleteActorRequest)(nil),   // 11: caxton.v1.DeleteActorRequest
-	(*DeleteActorResponse)(nil),  // 12: caxton.v1.DeleteActorResponse
-	(*ResetActorRequest)(nil),    // 13: caxton.v1.ResetActorRequest
-	(*ResetActorResponse)(nil),   // 14: caxton.v1.ResetActorResponse
-	(*RevertActorRequest)(nil),   // 15: caxton.v1.RevertActorRequest
-	(*RevertActorResponse)(nil),  // 16: caxton.v1.RevertActorResponse
-	(*CopiedState)(nil),          // 17: caxton.v1.CopiedState
-	(*LastingEffect)(nil),        // 18: caxton.v1.LastingEffect
-	(*ForkActorRequest)(nil),     // 19: caxton.v1.ForkActorRequest
-	(*ForkActorResponse)(nil),    // 20: caxton.v1.ForkActorResponse
-	(*PastPoint)(nil),            // 21: caxton.v1.PastPoint
+	(ActorOrder)(0),              // 1: caxton.v1.ActorOrder
+	(WaitKind)(0),                // 2: caxton.v1.WaitKind
+	(LastingEffectKind)(0),       // 3: caxton.v1.LastingEffectKind
+	(*Actor)(nil),                // 4: caxton.v1.Actor
+	(*ListActorsRequest)(nil),    // 5: caxton.v1.ListActorsRequest
+	(*ListActorsResponse)(nil),   // 6: caxton.v1.ListActorsResponse
+	(*GetActorRequest)(nil),      // 7: caxton.v1.GetActorRequest
+	(*GetActorResponse)(nil),     // 8: caxton.v1.GetActorResponse
+	(*Wait)(nil),                 // 9: caxton.v1.Wait
+	(*ReleaseActorRequest)(nil),  // 10: caxton.v1.ReleaseActorRequest
+	(*ReleaseActorResponse)(nil), // 11: caxton.v1.ReleaseActorResponse
+	(*DeleteActorRequest)(nil),   // 12: caxton.v1.DeleteActorRequest
+	(*DeleteActorResponse)(nil),  // 13: caxton.v1.DeleteActorResponse
+	(*DeleteActorsRequest)(nil),  // 14: caxton.v1.DeleteActorsRequest
+	(*DeleteActorsResponse)(nil), // 15: caxton.v1.DeleteActorsResponse
+	(*ResetActorRequest)(nil),    // 16: caxton.v1.ResetActorRequest
+	(*ResetActorResponse)(nil),   // 17: caxton.v1.ResetActorResponse
+	(*RevertActorRequest)(nil),   // 18: caxton.v1.RevertActorRequest
+	(*RevertActorResponse)(nil),  // 19: caxton.v1.RevertActorResponse
+	(*CopiedState)(nil),          // 20: caxton.v1.CopiedState
+	(*LastingEffect)(nil),        // 21: caxton.v1.LastingEffect
+	(*ForkActorRequest)(nil),     // 22: caxton.v1.ForkActorRequest
+	(*ForkActorResponse)(nil),    // 23: caxton.v1.ForkActorResponse
+	(*PastPoint)(nil),            // 24: caxton.v1.PastPoint
 }
 var file_caxton_v1_actor_proto_depIdxs = []int32{
 	0,  // 0: caxton.v1.Actor.status:type_name -> caxton.v1.ActorStatus
 	0,  // 1: caxton.v1.ListActorsRequest.status:type_name -> caxton.v1.ActorStatus
-	3,  // 2: caxton.v1.ListActorsResponse.actors:type_name -> caxton.v1.Actor
-	3,  // 3: caxton.v1.GetActorResponse.actor:type_name -> caxton.v1.Actor
-	8,  // 4: caxton.v1.GetActorResponse.waits:type_name -> caxton.v1.Wait
-	1,  // 5: caxton.v1.Wait.kind:type_name -> caxton.v1.WaitKind
-	3,  // 6: caxton.v1.ReleaseActorResponse.actor:type_name -> caxton.v1.Actor
-	3,  // 7: caxton.v1.ResetActorResponse.actor:type_name -> caxton.v1.Actor
-	21, // 8: caxton.v1.RevertActorRequest.to:type_name -> caxton.v1.PastPoint
-	3,  // 9: caxton.v1.RevertActorResponse.actor:type_name -> caxton.v1.Actor
-	17, // 10: caxton.v1.RevertActorResponse.copied:type_name -> caxton.v1.CopiedState
-	18, // 11: caxton.v1.RevertActorResponse.effects:type_name -> caxton.v1.LastingEffect
-	2,  // 12: caxton.v1.LastingEffect.kind:type_name -> caxton.v1.LastingEffectKind
-	21, // 13: caxton.v1.ForkActorRequest.at:type_name -> caxton.v1.PastPoint
-	3,  // 14: caxton.v1.ForkActorResponse.actor:type_name -> caxton.v1.Actor
-	17, // 15: caxton.v1.ForkActorResponse.copied:type_name -> caxton.v1.CopiedState
-	4,  // 16: caxton.v1.ActorService.ListActors:input_type -> caxton.v1.ListActorsRequest
-	6,  // 17: caxton.v1.ActorService.GetActor:input_type -> caxton.v1.GetActorRequest
-	9,  // 18: caxton.v1.ActorService.ReleaseActor:input_type -> caxton.v1.ReleaseActorRequest
-	11, // 19: caxton.v1.ActorService.DeleteActor:input_type -> caxton.v1.DeleteActorRequest
-	13, // 20: caxton.v1.ActorService.ResetActor:input_type -> caxton.v1.ResetActorRequest
-	15, // 21: caxton.v1.ActorService.RevertActor:input_type -> caxton.v1.RevertActorRequest
-	19, // 22: caxton.v1.ActorService.ForkActor:input_type -> caxton.v1.ForkActorRequest
-	5,  // 23: caxton.v1.ActorService.ListActors:output_type -> caxton.v1.ListActorsResponse
-	7,  // 24: caxton.v1.ActorService.GetActor:output_type -> caxton.v1.GetActorResponse
-	10, // 25: caxton.v1.ActorService.ReleaseActor:output_type -> caxton.v1.ReleaseActorResponse
-	12, // 26: caxton.v1.ActorService.DeleteActor:output_type -> caxton.v1.DeleteActorResponse
-	14, // 27: caxton.v1.ActorService.ResetActor:output_type -> caxton.v1.ResetActorResponse
-	16, // 28: caxton.v1.ActorService.RevertActor:output_type -> caxton.v1.RevertActorResponse
-	20, // 29: caxton.v1.ActorService.ForkActor:output_type -> caxton.v1.ForkActorResponse
-	23, // [23:30] is the sub-list for method output_type
-	16, // [16:23] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	1,  // 2: caxton.v1.ListActorsRequest.order:type_name -> caxton.v1.ActorOrder
+	4,  // 3: caxton.v1.ListActorsResponse.actors:type_name -> caxton.v1.Actor
+	4,  // 4: caxton.v1.GetActorResponse.actor:type_name -> caxton.v1.Actor
+	9,  // 5: caxton.v1.GetActorResponse.waits:type_name -> caxton.v1.Wait
+	2,  // 6: caxton.v1.Wait.kind:type_name -> caxton.v1.WaitKind
+	4,  // 7: caxton.v1.ReleaseActorResponse.actor:type_name -> caxton.v1.Actor
+	4,  // 8: caxton.v1.ResetActorResponse.actor:type_name -> caxton.v1.Actor
+	24, // 9: caxton.v1.RevertActorRequest.to:type_name -> caxton.v1.PastPoint
+	4,  // 10: caxton.v1.RevertActorResponse.actor:type_name -> caxton.v1.Actor
+	20, // 11: caxton.v1.RevertActorResponse.copied:type_name -> caxton.v1.CopiedState
+	21, // 12: caxton.v1.RevertActorResponse.effects:type_name -> caxton.v1.LastingEffect
+	3,  // 13: caxton.v1.LastingEffect.kind:type_name -> caxton.v1.LastingEffectKind
+	24, // 14: caxton.v1.ForkActorRequest.at:type_name -> caxton.v1.PastPoint
+	4,  // 15: caxton.v1.ForkActorResponse.actor:type_name -> caxton.v1.Actor
+	20, // 16: caxton.v1.ForkActorResponse.copied:type_name -> caxton.v1.CopiedState
+	5,  // 17: caxton.v1.ActorService.ListActors:input_type -> caxton.v1.ListActorsRequest
+	7,  // 18: caxton.v1.ActorService.GetActor:input_type -> caxton.v1.GetActorRequest
+	10, // 19: caxton.v1.ActorService.ReleaseActor:input_type -> caxton.v1.ReleaseActorRequest
+	12, // 20: caxton.v1.ActorService.DeleteActor:input_type -> caxton.v1.DeleteActorRequest
+	14, // 21: caxton.v1.ActorService.DeleteActors:input_type -> caxton.v1.DeleteActorsRequest
+	16, // 22: caxton.v1.ActorService.ResetActor:input_type -> caxton.v1.ResetActorRequest
+	18, // 23: caxton.v1.ActorService.RevertActor:input_type -> caxton.v1.RevertActorRequest
+	22, // 24: caxton.v1.ActorService.ForkActor:input_type -> caxton.v1.ForkActorRequest
+	6,  // 25: caxton.v1.ActorService.ListActors:output_type -> caxton.v1.ListActorsResponse
+	8,  // 26: caxton.v1.ActorService.GetActor:output_type -> caxton.v1.GetActorResponse
+	11, // 27: caxton.v1.ActorService.ReleaseActor:output_type -> caxton.v1.ReleaseActorResponse
+	13, // 28: caxton.v1.ActorService.DeleteActor:output_type -> caxton.v1.DeleteActorResponse
+	15, // 29: caxton.v1.ActorService.DeleteActors:output_type -> caxton.v1.DeleteActorsResponse
+	17, // 30: caxton.v1.ActorService.ResetActor:output_type -> caxton.v1.ResetActorResponse
+	19, // 31: caxton.v1.ActorService.RevertActor:output_type -> caxton.v1.RevertActorResponse
+	23, // 32: caxton.v1.ActorService.ForkActor:output_type -> caxton.v1.ForkActorResponse
+	25, // [25:33] is the sub-list for method output_type
+	17, // [17:25] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_caxton_v1_actor_proto_init() }
@@ -1775,15 +2032,15 @@ func file_caxton_v1_actor_proto_init() {
 	}
 	file_caxton_v1_past_point_proto_init()
 	file_caxton_v1_actor_proto_msgTypes[1].OneofWrappers = []any{}
-	file_caxton_v1_actor_proto_msgTypes[12].OneofWrappers = []any{}
-	file_caxton_v1_actor_proto_msgTypes[13].OneofWrappers = []any{}
+	file_caxton_v1_actor_proto_msgTypes[14].OneofWrappers = []any{}
+	file_caxton_v1_actor_proto_msgTypes[15].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_caxton_v1_actor_proto_rawDesc), len(file_caxton_v1_actor_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   18,
+			NumEnums:      4,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -23,6 +23,7 @@ const (
 	ActorService_GetActor_FullMethodName     = "/caxton.v1.ActorService/GetActor"
 	ActorService_ReleaseActor_FullMethodName = "/caxton.v1.ActorService/ReleaseActor"
 	ActorService_DeleteActor_FullMethodName  = "/caxton.v1.ActorService/DeleteActor"
+	ActorService_DeleteActors_FullMethodName = "/caxton.v1.ActorService/DeleteActors"
 	ActorService_ResetActor_FullMethodName   = "/caxton.v1.ActorService/ResetActor"
 	ActorService_RevertActor_FullMethodName  = "/caxton.v1.ActorService/RevertActor"
 	ActorService_ForkActor_FullMethodName    = "/caxton.v1.ActorService/ForkActor"
@@ -38,6 +39,8 @@ type ActorServiceClient interface {
 	ReleaseActor(ctx context.Context, in *ReleaseActorRequest, opts ...grpc.CallOption) (*ReleaseActorResponse, error)
 	// Deletes the actor with its state, messages and history. A later message creates a new one. A repeated call succeeds.
 	DeleteActor(ctx context.Context, in *DeleteActorRequest, opts ...grpc.CallOption) (*DeleteActorResponse, error)
+	// Deletes a page of the actors whose keys begin with a prefix, each like DeleteActor. Repeat it with `next_page_token` until that is empty.
+	DeleteActors(ctx context.Context, in *DeleteActorsRequest, opts ...grpc.CallOption) (*DeleteActorsResponse, error)
 	// Drops the actor's memory. Keeps its key-value state and mailbox.
 	ResetActor(ctx context.Context, in *ResetActorRequest, opts ...grpc.CallOption) (*ResetActorResponse, error)
 	// Gives the actor the memory, the key-value state and the timers of an earlier point. The revert counts as a turn.
@@ -94,6 +97,16 @@ func (c *actorServiceClient) DeleteActor(ctx context.Context, in *DeleteActorReq
 	return out, nil
 }
 
+func (c *actorServiceClient) DeleteActors(ctx context.Context, in *DeleteActorsRequest, opts ...grpc.CallOption) (*DeleteActorsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteActorsResponse)
+	err := c.cc.Invoke(ctx, ActorService_DeleteActors_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *actorServiceClient) ResetActor(ctx context.Context, in *ResetActorRequest, opts ...grpc.CallOption) (*ResetActorResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ResetActorResponse)
@@ -134,6 +147,8 @@ type ActorServiceServer interface {
 	ReleaseActor(context.Context, *ReleaseActorRequest) (*ReleaseActorResponse, error)
 	// Deletes the actor with its state, messages and history. A later message creates a new one. A repeated call succeeds.
 	DeleteActor(context.Context, *DeleteActorRequest) (*DeleteActorResponse, error)
+	// Deletes a page of the actors whose keys begin with a prefix, each like DeleteActor. Repeat it with `next_page_token` until that is empty.
+	DeleteActors(context.Context, *DeleteActorsRequest) (*DeleteActorsResponse, error)
 	// Drops the actor's memory. Keeps its key-value state and mailbox.
 	ResetActor(context.Context, *ResetActorRequest) (*ResetActorResponse, error)
 	// Gives the actor the memory, the key-value state and the timers of an earlier point. The revert counts as a turn.
@@ -161,6 +176,9 @@ func (UnimplementedActorServiceServer) ReleaseActor(context.Context, *ReleaseAct
 }
 func (UnimplementedActorServiceServer) DeleteActor(context.Context, *DeleteActorRequest) (*DeleteActorResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DeleteActor not implemented")
+}
+func (UnimplementedActorServiceServer) DeleteActors(context.Context, *DeleteActorsRequest) (*DeleteActorsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteActors not implemented")
 }
 func (UnimplementedActorServiceServer) ResetActor(context.Context, *ResetActorRequest) (*ResetActorResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ResetActor not implemented")
@@ -264,6 +282,24 @@ func _ActorService_DeleteActor_Handler(srv interface{}, ctx context.Context, dec
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ActorService_DeleteActors_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteActorsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ActorServiceServer).DeleteActors(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ActorService_DeleteActors_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ActorServiceServer).DeleteActors(ctx, req.(*DeleteActorsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _ActorService_ResetActor_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ResetActorRequest)
 	if err := dec(in); err != nil {
@@ -340,6 +376,10 @@ var ActorService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DeleteActor",
 			Handler:    _ActorService_DeleteActor_Handler,
+		},
+		{
+			MethodName: "DeleteActors",
+			Handler:    _ActorService_DeleteActors_Handler,
 		},
 		{
 			MethodName: "ResetActor",

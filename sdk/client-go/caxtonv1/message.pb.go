@@ -92,6 +92,8 @@ const (
 	TraceEffectKind_TRACE_EFFECT_KIND_EVENT        TraceEffectKind = 6
 	TraceEffectKind_TRACE_EFFECT_KIND_TIMER_SET    TraceEffectKind = 7
 	TraceEffectKind_TRACE_EFFECT_KIND_TIMER_CANCEL TraceEffectKind = 8
+	// The actor has destroyed itself.
+	TraceEffectKind_TRACE_EFFECT_KIND_DESTROY TraceEffectKind = 9
 )
 
 // Enum value maps for TraceEffectKind.
@@ -106,6 +108,7 @@ var (
 		6: "TRACE_EFFECT_KIND_EVENT",
 		7: "TRACE_EFFECT_KIND_TIMER_SET",
 		8: "TRACE_EFFECT_KIND_TIMER_CANCEL",
+		9: "TRACE_EFFECT_KIND_DESTROY",
 	}
 	TraceEffectKind_value = map[string]int32{
 		"TRACE_EFFECT_KIND_UNSPECIFIED":  0,
@@ -117,6 +120,7 @@ var (
 		"TRACE_EFFECT_KIND_EVENT":        6,
 		"TRACE_EFFECT_KIND_TIMER_SET":    7,
 		"TRACE_EFFECT_KIND_TIMER_CANCEL": 8,
+		"TRACE_EFFECT_KIND_DESTROY":      9,
 	}
 )
 
@@ -1934,7 +1938,7 @@ const file_caxton_v1_message_proto_rawDesc = "" +
 	"\x18TRACE_EVENT_KIND_ARRIVED\x10\x01\x12\x1c\n" +
 	"\x18TRACE_EVENT_KIND_HANDLED\x10\x02\x12\x1b\n" +
 	"\x17TRACE_EVENT_KIND_FAILED\x10\x03\x12\"\n" +
-	"\x1eTRACE_EVENT_KIND_DEAD_LETTERED\x10\x04*\xaf\x02\n" +
+	"\x1eTRACE_EVENT_KIND_DEAD_LETTERED\x10\x04*\xce\x02\n" +
 	"\x0fTraceEffectKind\x12!\n" +
 	"\x1dTRACE_EFFECT_KIND_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16TRACE_EFFECT_KIND_SEND\x10\x01\x12\x19\n" +
@@ -1944,7 +1948,8 @@ const file_caxton_v1_message_proto_rawDesc = "" +
 	"\x1eTRACE_EFFECT_KIND_STATE_DELETE\x10\x05\x12\x1b\n" +
 	"\x17TRACE_EFFECT_KIND_EVENT\x10\x06\x12\x1f\n" +
 	"\x1bTRACE_EFFECT_KIND_TIMER_SET\x10\a\x12\"\n" +
-	"\x1eTRACE_EFFECT_KIND_TIMER_CANCEL\x10\b2\xab\x05\n" +
+	"\x1eTRACE_EFFECT_KIND_TIMER_CANCEL\x10\b\x12\x1d\n" +
+	"\x19TRACE_EFFECT_KIND_DESTROY\x10\t2\xab\x05\n" +
 	"\x0eMessageService\x12o\n" +
 	"\vSendMessage\x12\x1d.caxton.v1.SendMessageRequest\x1a\x1e.caxton.v1.SendMessageResponse\"!\x82\xd3\xe4\x93\x02\x1b:\amessage\"\x10/api/v1/messages\x12[\n" +
 	"\x03Ask\x12\x15.caxton.v1.AskRequest\x1a\x16.caxton.v1.AskResponse\"%\x82\xd3\xe4\x93\x02\x1f:\amessage\"\x14/api/v1/messages:ask\x12u\n" +

@@ -31,6 +31,7 @@ const NEEDS: Needs<AgentManifest> = {
   // The other keys of `spec.upgrade` matter only if the agent has actors. In that case src/control/agents/rollouts/rollouts.ts checks them.
   upgrade: ({ rehearse }) => rehearse && ["history", "spec.upgrade.rehearse"],
   variantFlags: () => ["rollouts", "A flag with variants (spec.flags)"],
+  expireAfterIdleMs: () => ["actorEnds", "spec.expireAfterIdleMs"],
   callers: () => ["namespaces", "spec.callers"],
   requestsTo: () => ["requestsTo", "spec.requestsTo"],
   quota: () => ["quotas", "spec.quota"],

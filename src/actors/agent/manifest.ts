@@ -29,6 +29,8 @@ export interface AgentManifest {
   readonly durability: "durable" | "ephemeral";
   /** Whether an actor handles new messages while one of its handlers is open. */
   readonly reentrant: boolean;
+  /** Time without a turn after which an actor that has nothing left to do is removed. */
+  readonly expireAfterIdleMs?: number | undefined;
   readonly limits: AgentLimits;
   /** Maximum number of attempts at one message before it becomes a dead letter. */
   readonly attemptsMax: number;
@@ -252,6 +254,16 @@ export const manifestSchema = z.strictObject({
       reentrant: z.boolean().default(false).meta({
         description: "Actors handle other messages while a handler is open.",
       }),
+      expireAfterIdleMs: z
+        .int()
+        .min(1000)
+        .max(3650 * DAY_MS)
+        .optional()
+        .meta({
+          description:
+            "Removes an actor, with its memory and state, after this time without a turn. Spares actors with mail, timers, open handlers or WebSockets. See docs/agents/lifetime.md.",
+          defaultText: "never",
+        }),
       limits: limitsSchema,
       attemptsMax: count(
         1,

@@ -1,6 +1,6 @@
 /** The settings of the routes in spec.http that accept WebSockets. */
 import * as z from "zod";
-import type { Finding } from "../../base/errors.ts";
+import { type Finding, invalidManifest } from "../../base/errors.ts";
 
 export const socketLimitsSchema = z
   .strictObject({
@@ -54,4 +54,20 @@ export function socketFindings(routes: readonly Route[], isEphemeral: boolean): 
       message === false ? [] : { at: `spec.http.${index}.${key}`, message },
     );
   });
+}
+
+/** Throws INVALID_MANIFEST if an actor could expire while it has a WebSocket. Only the SDKs of TypeScript and Python list their sockets for the node. */
+export function requireListedSockets(
+  {
+    http,
+    expireAfterIdleMs,
+  }: { readonly http: readonly Route[]; readonly expireAfterIdleMs?: number | undefined },
+  guestKind = "core",
+): void {
+  const isCompiled = guestKind === "core" || guestKind === "component";
+  if (!isCompiled || expireAfterIdleMs === undefined || !http.some(({ websocket }) => websocket))
+    return;
+  const message =
+    "can't be combined with a WebSocket route in a compiled agent, whose open sockets the node does not know: call destroy instead";
+  throw invalidManifest({ at: "spec.expireAfterIdleMs", message });
 }

@@ -28,6 +28,8 @@ export interface ActorInfo {
   readonly pendingRestore?: "due" | "at-unpin" | undefined;
   /** Number of turns that were committed since the actor was created. */
   readonly turns: number;
+  /** Time of the newest turn, failed turn or revert. Nodes of earlier releases omit it. */
+  readonly lastActiveMs?: number;
   readonly mailboxMessages: number;
   readonly stateKeys: number;
   readonly stateBytes: number;
@@ -38,6 +40,24 @@ export interface ActorInfo {
   readonly memoryBytes: number;
   /** Number of the newest frame whose changes this answer includes. */
   readonly frame: number;
+}
+
+/** Orders by the last activity: which actors come first. */
+export type ActivityOrder = "newest" | "oldest";
+
+const TIME_DIGITS = 15;
+
+/** Returns a text that sorts actors by their last activity, and then by address. */
+export function activityKeyOf({
+  lastActiveMs = 0,
+  address,
+}: Pick<ActorInfo, "lastActiveMs" | "address">): string {
+  const ms = Math.min(Math.floor(lastActiveMs), 10 ** TIME_DIGITS - 1);
+  return String(ms).padStart(TIME_DIGITS, "0") + address;
+}
+
+export function splitActivityKey(key: string): { lastActiveMs: number; address: string } {
+  return { lastActiveMs: Number(key.slice(0, TIME_DIGITS)) || 0, address: key.slice(TIME_DIGITS) };
 }
 
 export interface StateEntry {
@@ -69,6 +89,8 @@ export interface ActorFilter extends AgentFilter {
   readonly keyPrefix?: string;
   /** Sorts all actors by address. Otherwise they are listed partition by partition, which is faster for large pages. */
   readonly isSorted?: boolean;
+  /** Sorts all actors by their last activity instead. */
+  readonly order?: ActivityOrder | undefined;
 }
 
 export interface ActorOperations {

@@ -1,3 +1,5 @@
+import type { Page, PageRequest } from "./pages.ts";
+
 export interface ErasureTimes {
   /** Deadline by which the bytes are removed from the storage. */
   readonly erasedByMs: number;
@@ -9,6 +11,16 @@ export interface DeletedActor extends ErasureTimes {
   /** False if the actor had already been deleted. */
   readonly existed: boolean;
 }
+
+export interface PrefixDeletion {
+  readonly namespace: string;
+  readonly agent: string;
+  readonly keyPrefix: string;
+  readonly isDryRun: boolean;
+}
+
+/** The items are escaped addresses. The times are 0 in a dry run. */
+export interface DeletedActors extends Page<string>, ErasureTimes {}
 
 /** Whether data that an actor produced at `timeMs` belongs to a deleted actor. The address is escaped. */
 export type IsDeleted = (address: string, timeMs: number) => boolean;
@@ -23,6 +35,8 @@ export interface PastDeletions {
 export interface ErasureOperations {
   /** Deletes an actor and hides its history. Rejects with ACTOR_NOT_FOUND if the server has no data of it at all. */
   deleteActor(address: string): Promise<DeletedActor>;
+  /** Deletes one page of the selected actors, each like `deleteActor`. */
+  deleteActors(deletion: PrefixDeletion, page: PageRequest): Promise<DeletedActors>;
   readDeletions(): Promise<PastDeletions>;
   /**
    * Registers the function that removes the data of deleted actors from the event consumer's streams. One node calls it at the end of each

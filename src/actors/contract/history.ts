@@ -16,7 +16,8 @@ export type TracedEffectKind =
   | "state-delete"
   | "event"
   | "timer-set"
-  | "timer-cancel";
+  | "timer-cancel"
+  | "destroy";
 
 /** An HTTP request of an agent, or its response. See HttpMessage in the protocol files. */
 export interface HttpView {

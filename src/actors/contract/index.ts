@@ -191,3 +191,5 @@ export {
   type MessageFilter,
   type Subscriber,
 } from "./watch.ts";
+export { activityKeyOf, type ActivityOrder } from "./actors.ts";
+export type { DeletedActors, PrefixDeletion } from "./erasure.ts";

@@ -28,6 +28,9 @@ export const EFFECT_SHORT_REQUEST = 11;
  */
 export const EFFECT_FUEL = 12;
 export const EFFECT_FUEL_BYTES = 12;
+/** From cluster version 9 on: the actor ends when its open handlers have ended. */
+export const EFFECT_DESTROY = 13;
+export const EFFECT_DESTROY_BYTES = 12;
 
 /**
  * Layout of an entry: u32 length in bytes, u8 kind, u8 flags, u16 `short`, u32 `number`, then fields that depend on the

@@ -6,6 +6,7 @@ import { envelopeParts, findExtension } from "../message/envelope.ts";
 import { isIdempotent } from "../message/http-parts.ts";
 import { isOldCall } from "../message/old-work.ts";
 import { actorInfo, listActors, waitsOf } from "./actor-views.ts";
+import { listByActivity } from "./actors-by-activity.ts";
 import type { PartitionProcessor } from "./processor.ts";
 import type { Query, QueryAnswers } from "./query-protocol.ts";
 import { BY_DUE_TIME, timePrefixOf } from "./state/index/index-keys.ts";
@@ -29,7 +30,7 @@ const READINGS: {
     const found = yield* findActor(processor.state, address);
     return found && actorInfo(processor, found);
   },
-  actors: listActors,
+  actors: (processor, query) => (query.order ? listByActivity : listActors)(processor, query),
   *answers({ state }, { address, stream }) {
     return isAnswering((yield* findActor(state, address))?.actor, stream);
   },

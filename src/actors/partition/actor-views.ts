@@ -1,7 +1,7 @@
 /** Describes actors for queries: a single actor, a page of actors, or the replies, timers and other things that an actor waits for. */
 import { DATE_MS_MAX } from "../../base/timer-delay.ts";
 import type { ActorWait } from "../contract/activity.ts";
-import type { ActorInfo, ActorStatus } from "../contract/actors.ts";
+import type { ActivityOrder, ActorInfo, ActorStatus } from "../contract/actors.ts";
 import { envelopeParts } from "../message/envelope.ts";
 import type { BlobReading } from "./state/index/reading.ts";
 import { findActor, type FoundActor, standInsOf } from "./sleep/stand-ins.ts";
@@ -32,6 +32,8 @@ export interface ActorsQuery extends AddressFilter {
   readonly status: ActorStatus | undefined;
   /** Nodes of earlier versions ignore this. */
   readonly hasFailedUpgrade?: boolean | undefined;
+  /** From cluster version 9 on. `after` is then a key of `activityKeyOf`. */
+  readonly order?: ActivityOrder | undefined;
   readonly after: string;
   readonly max: number;
 }
@@ -70,6 +72,7 @@ export function actorInfo(
     restorableUntilMs: actor.restorePoint?.untilMs,
     pendingRestore: pendingRestore(actor),
     turns: actor.turnsTotal,
+    lastActiveMs: Math.floor(actor.activeMs),
     mailboxMessages: actor.pendingMessages,
     stateKeys,
     stateBytes,
@@ -85,15 +88,10 @@ export function* listActors(
   processor: PartitionProcessor,
   query: ActorsQuery,
 ): BlobReading<ActorInfo[]> {
-  const { prefix, agent, after, max } = query;
+  const { prefix, after, max } = query;
   const { state } = processor;
-  const shares = [...state.agents.values()]
-    .map((share) => ({ share, address: `${share.name}/` }))
-    .filter(({ address }) => prefix.startsWith(address) || address.startsWith(prefix))
-    .filter(({ address }) => selects({ prefix: "", agent }, address))
-    .sort(byAddress);
   const listed: ActorInfo[] = [];
-  for (const { share } of shares) {
+  for (const share of selectedShares(state, query)) {
     let from: string | undefined = after < prefix ? prefix : `${after}\0`;
     while (from !== undefined && listed.length < max) {
       const page: Candidates = yield* candidates(state, share, query, from, max - listed.length);
@@ -108,7 +106,30 @@ export function* listActors(
   return listed;
 }
 
-function matches({ status, hasFailedUpgrade }: ActorsQuery, actor: Actor): boolean {
+/** Returns the agents whose actors the filter may select, in the order of their addresses. */
+export function selectedShares(
+  state: PartitionState,
+  { prefix, agent }: AddressFilter,
+): AgentShare[] {
+  return [...state.agents.values()]
+    .map((share) => ({ share, address: `${share.name}/` }))
+    .filter(({ address }) => prefix.startsWith(address) || address.startsWith(prefix))
+    .filter(({ address }) => selects({ prefix: "", agent }, address))
+    .sort(byAddress)
+    .map(({ share }) => share);
+}
+
+/** Returns the ids of the cohorts whose sleepers may match the query. */
+export function wantedCohorts(
+  state: PartitionState,
+  share: AgentShare,
+  query: ActorsQuery,
+): Set<number> {
+  const standIns = standInsOf(state, share).filter(({ actor }) => matches(query, actor));
+  return new Set(standIns.map(({ cohort }) => cohort.id));
+}
+
+export function matches({ status, hasFailedUpgrade }: ActorsQuery, actor: Actor): boolean {
   if (hasFailedUpgrade === true && actor.failedUpgrade === undefined) return false;
   return status === undefined || statusOf(actor) === status;
 }
@@ -153,13 +174,7 @@ function* sleepingCandidates(
   from: string,
   max: number,
 ): BlobReading<Candidates> {
-  const wanted = (): Set<number> =>
-    new Set(
-      standInsOf(state, share).flatMap(({ actor, cohort }) =>
-        matches(query, actor) ? cohort.id : [],
-      ),
-    );
-  if (wanted().size === 0) return { addresses: [], next: undefined };
+  if (wantedCohorts(state, share, query).size === 0) return { addresses: [], next: undefined };
   const isFiltered = query.status !== undefined || query.hasFailedUpgrade === true;
   const keysMax = isFiltered ? FILTERED_KEYS : 2 * max;
   const { sleepers, next } = yield* listSleepers(state, share, {
@@ -167,7 +182,7 @@ function* sleepingCandidates(
     prefix: query.prefix,
     keysMax,
   });
-  const cohorts = wanted();
+  const cohorts = wantedCohorts(state, share, query);
   const matching = sleepers.filter(({ head }) => cohorts.has(head.cohort));
   return { addresses: matching.map(({ address }) => address), next };
 }

@@ -13,7 +13,7 @@ import { IDLE, unrepliedOf } from "./state/actor.ts";
 import type { Actor } from "./state/actor.ts";
 import { unavailabilityOf } from "./state/availability.ts";
 import { clientMessageOf } from "./state/client-message.ts";
-import { applyDeletion } from "./apply-delete.ts";
+import { applyDeletion, endActor } from "./apply-delete.ts";
 import { changeVersion, deploy } from "./apply-deploy.ts";
 import { changeSchedule } from "./apply-schedule.ts";
 import {
@@ -67,6 +67,10 @@ export function applyControl(
     case "delete":
     case "dead-letters-drop":
       applyDeletion(state, control, follow);
+      break;
+    case "expire":
+    case "destroy":
+      endActor(state, control.actor, follow);
       break;
     case "schedule-run":
     case "schedule-trigger":

@@ -1,4 +1,4 @@
-/** Applies the control entries that delete data for good. */
+/** Applies the control entries that remove an actor, or the dead letters of a deleted agent. */
 import { agentOf } from "../message/address.ts";
 import { receiverOf } from "../message/envelope.ts";
 import type { ControlFollowUp } from "./control-follow-up.ts";
@@ -37,10 +37,42 @@ function dropDeadLetters(
   }
 }
 
-function removeWhole(state: PartitionState, actor: Actor, follow: ControlFollowUp): void {
+/** Ends an actor that has no open handlers. Messages that wait for it go to a new actor, which takes over its object. */
+export function endActor(state: PartitionState, address: string, follow: ControlFollowUp): void {
+  const share = state.agents.get(agentOf(address))!;
+  share.hasEndedActors = true;
+  share.restoreOutcome?.forget(address);
+  const actor = state.actorByAddress(address);
+  if (actor === undefined) return;
+  if (state.socketKeys.has(actor)) follow.resetRooms.push(actor);
+  // Removes the fired timers first, because a reset of the memory would make dead letters of them.
+  while (actor.answers.first !== undefined) state.consume(actor, actor.answers.first.seq);
+  if (actor.inbox.length === 0) {
+    removeWhole(state, actor, follow);
+    actor.agent.countActor(state.id, -1);
+    return;
+  }
+  dropStoredData(state, actor, follow);
+  for (const ask of actor.asks.values()) state.takeAsk(ask);
+  for (const id of actor.timers.keys()) state.takeTimer(actor, id);
+  actor.pin = actor.flags = actor.blockingTimers = actor.lastAnswers = undefined;
+  state.resetMemory(actor, follow.atMs);
+  actor.isEnding = false;
+  actor.turnsTotal = 0;
+  // The entry itself belongs to the actor that has ended.
+  actor.firstPosition = state.local.entryPosition() + 1;
+  follow.dropped.push(actor);
+  follow.wake.push(actor);
+}
+
+function dropStoredData(state: PartitionState, actor: Actor, follow: ControlFollowUp): void {
   if (actor.restorePoint !== undefined) follow.dropped.push(actor.restorePoint.saved);
   dropRestorePoint(actor);
   for (const key of actor.state.keys()) state.putState(actor, key, undefined);
+}
+
+function removeWhole(state: PartitionState, actor: Actor, follow: ControlFollowUp): void {
+  dropStoredData(state, actor, follow);
   const open = [...actor.handlers.values()].filter(({ replied }) => !replied);
   for (const root of [...open.map((each) => each.root), ...state.removeActor(actor).map(rootOf)]) {
     state.completeClient(root, { kind: "failure", ...DELETED });

@@ -74,6 +74,8 @@ type ControlOfKind =
   | { readonly kind: "reset"; readonly actor: string }
   /** Removes the actor with all its data. */
   | { readonly kind: "delete"; readonly actor: string }
+  /** Removes an actor that has been idle for `spec.expireAfterIdleMs`. Unlike a deletion, it leaves dead letters and history, and causes no erasure. */
+  | { readonly kind: "expire"; readonly actor: string }
   /**
    * Written before an HTTP request leaves that must not be repeated. `ask` is the number of the actor's ask. After a
    * crash, such a request has an unknown outcome. `isUndone` says that the attempt has not sent the request after all.
@@ -177,6 +179,8 @@ const FEATURES: Readonly<Record<Control["kind"], ClusterFeature | "always">> = {
   "upgrade-failed": "upgradesInParts",
   namespaces: "namespaces",
   delete: "erasure",
+  expire: "actorEnds",
+  destroy: "actorEnds",
   "dead-letters-drop": "erasure",
   settings: "loggedLimits",
   digest: "stateDigests",

@@ -117,6 +117,7 @@ export class PartitionProcessor {
       ports.limits.frameBytesMax,
       this.clock,
     );
+    state.local.entryPosition = () => this.frames.position(this.frames.writer.entryAt);
     this.waker = new Waker(this);
     this.mail = new Mail(this, identity.incarnation);
     this.pressure = new BackPressure(ports.mailboxLevels, this.clock);

@@ -159,6 +159,7 @@ function agentShares(processor: PartitionProcessor, isBrief = false): AgentShare
     canaryPercent: share.canary?.percent,
     usage: { stable: share.usage.stable.counts(), canary: share.usage.canary.counts() },
     boundsWayBack: share.boundsWayBack,
+    hasEndedActors: share.hasEndedActors,
     restore: share.restoreOutcome?.report(),
     turnMetrics: share.metrics?.values,
     peaks: share.peaks?.revision === share.revision.id ? structuredClone(share.peaks) : undefined,

@@ -120,6 +120,7 @@ export interface AgentShareInfo {
   /** Set only if the newest deployment was a restore. Not checkpointed, so it is lost when a checkpoint is loaded. */
   readonly restore?: RestoredActors | undefined;
   readonly boundsWayBack?: boolean;
+  readonly hasEndedActors?: boolean;
   readonly openHandlers: number;
   readonly outdated: readonly OutdatedActors[];
   readonly messagesHandled: number;

@@ -56,7 +56,7 @@ export function writeControl(host: PartitionProcessor, given: Control, done?: Co
   const write = (): void => {
     // The message of a schedule becomes a dead letter instead, so that the schedule goes on.
     const damage = sends ? undefined : waker.damageOf(addressOf(state, control) ?? "");
-    if (damage !== undefined && !endUnreadable(host, control)) return done?.(damage);
+    if (damage !== undefined && !unlistUnreadable(host, control)) return done?.(damage);
     if (isApplied(host, control)) {
       if (done !== undefined) frames.afterCommit(() => done(false));
       return;
@@ -78,10 +78,10 @@ export function writeControl(host: PartitionProcessor, given: Control, done?: Co
 }
 
 /** Prepares the deletion of a sleeper whose data is lost. Returns false if the entry is no such deletion, or the index is damaged too. */
-function endUnreadable({ waker, ports }: PartitionProcessor, control: Control): boolean {
+function unlistUnreadable({ waker, ports }: PartitionProcessor, control: Control): boolean {
   const sleeper = control.kind === "delete" ? waker.listingOf(control.actor) : undefined;
   if (sleeper === undefined) return false;
-  waker.end(sleeper);
+  waker.unlist(sleeper);
   const { handlers, totals } = sleeper.head;
   const work = `open handlers: ${handlers}, messages: ${totals.messages}`;
   ports.logError(
@@ -121,8 +121,14 @@ export function followUp(host: PartitionProcessor, follow: ControlFollowUp): voi
 export function endsWorkOf(host: PartitionProcessor, control: Control): AgentShare | undefined {
   if (control.kind === "remove") return host.state.agents.get(control.agent);
   if (control.kind !== "deploy" || isApplied(host, control)) return undefined;
-  const isEphemeral = host.ports.revision(control.revision).manifest.durability === "ephemeral";
-  return control.resetMemory || isEphemeral ? host.state.agents.get(control.agent) : undefined;
+  const endsWork = control.resetMemory || endsMailboxes(host, control);
+  return endsWork ? host.state.agents.get(control.agent) : undefined;
+}
+
+/** Whether the entry removes the mail of an agent's actors, or ends its storage. */
+export function endsMailboxes({ ports }: PartitionProcessor, control: Control): boolean {
+  if (control.kind !== "deploy") return control.kind === "remove";
+  return ports.revision(control.revision).manifest.durability === "ephemeral";
 }
 
 /** Returns the asks of the actors whose rules or availability a control entry may change. */
@@ -152,6 +158,7 @@ function isApplied(host: PartitionProcessor, control: Control): boolean {
     const actor = host.state.actorByAddress(control.actor);
     return actor === undefined || !mustRestore(actor);
   }
+  if (control.kind === "destroy") return host.state.actorByAddress(control.actor)?.mayEnd !== true;
   if (control.kind === "flags") {
     return control.generation <= flagGenerationOf(host.state.agents.get(control.agent));
   }

@@ -54,3 +54,4 @@ export {
   withInstructions,
 } from "./upgrade/upgrade-form.ts";
 export { WasmExecutor } from "./wasm-executor.ts";
+export { DESTROY_FEATURE } from "./host/abi-imports.ts";

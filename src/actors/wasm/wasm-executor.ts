@@ -269,7 +269,7 @@ export class WasmExecutor implements TurnExecutor {
       counter.nextSendNo = turn.sendNo;
       counter.freeBytes -= TURN_OVERHEAD_BYTES + batch.ring.cursor - ringFrom;
       batch.status[i] = open ? TURN_LEFT_OPEN : TURN_DONE;
-      if (open) actor.stoppedInBatch = batch.number;
+      if (open || turn.isDestroying) actor.stoppedInBatch = batch.number;
     } catch (thrown) {
       const failure = orHostFailure(() => this.explain(actor, thrown));
       if (failure instanceof HostFailure) {

@@ -460,7 +460,7 @@ export class Shard {
         processor.tickInMs,
         stream.tickInMs,
         intake.mailboxWaits.tickInMs,
-        upkeep.background.tickInMs,
+        upkeep.tickInMs,
         stepInMs,
       );
     }

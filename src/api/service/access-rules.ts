@@ -138,6 +138,11 @@ export const ACTOR_RULES: AccessRules<ActorServiceService> = {
   getActor: { ...read("agents.view", actor), ...actorAnswer },
   releaseActor: { ...change("agents.operate", actor), ...actorAnswer },
   deleteActor: change("agents.deploy", actor),
+  deleteActors: {
+    ...change("agents.deploy", ofAgent),
+    detail: ({ keyPrefix, dryRun }) =>
+      `${dryRun ? "dry run for " : ""}keys that begin with ${keyPrefix}`,
+  },
   resetActor: { ...change("agents.operate", actor), ...actorAnswer },
   revertActor: {
     ...change("agents.operate", actor),

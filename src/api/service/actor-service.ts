@@ -1,7 +1,8 @@
-import type { ActorInfo, ActorWait } from "../../actors/contract/index.ts";
+import type { ActivityOrder, ActorInfo, ActorWait } from "../../actors/contract/index.ts";
 import { plainAddress } from "../../actors/message/index.ts";
 import {
   type Actor,
+  ActorOrder,
   ActorStatus,
   type ActorServiceService,
   type ListActorsRequest,
@@ -12,7 +13,7 @@ import type { ApiContext } from "../request.ts";
 import { decodeActorStatus, encodeActor } from "./encode.ts";
 import type { Methods } from "./method.ts";
 import { replacementMethods } from "./replacement-methods.ts";
-import { agentFilter, checkRequired, pageRequest, refuse } from "./validate.ts";
+import { agentFilter, checkRequired, nameFindings, pageRequest, refuse } from "./validate.ts";
 import { viewable } from "./visible.ts";
 
 const WAIT_KIND: Readonly<Record<ActorWait["kind"], WaitKind>> = {
@@ -22,6 +23,11 @@ const WAIT_KIND: Readonly<Record<ActorWait["kind"], WaitKind>> = {
   timer: WaitKind.TIMER,
   retry: WaitKind.RETRY,
   mailbox: WaitKind.MAILBOX,
+};
+
+const ORDERS: Readonly<Partial<Record<ActorOrder, ActivityOrder>>> = {
+  [ActorOrder.NEWEST]: "newest",
+  [ActorOrder.OLDEST]: "oldest",
 };
 
 export function actorService(api: ApiContext): Methods<ActorServiceService> {
@@ -51,6 +57,19 @@ export function actorService(api: ApiContext): Methods<ActorServiceService> {
       checkRequired("address", address);
       return kernel.erasure.deleteActor(address);
     },
+    deleteActors: async (request) => {
+      const { namespace, agent, keyPrefix, dryRun } = request;
+      refuse([...nameFindings("namespace", namespace), ...nameFindings("agent", agent)]);
+      checkRequired("key_prefix", keyPrefix);
+      // Rejects if the name is mistyped, which would otherwise look like a success.
+      await kernel.agents.get(namespace, agent);
+      const deleted = await kernel.erasure.deleteActors(
+        { namespace, agent, keyPrefix, isDryRun: dryRun },
+        pageRequest(request),
+      );
+      const { items, nextPageToken = "", ...times } = deleted;
+      return { addresses: items.map(plainAddress), nextPageToken, ...times };
+    },
     resetActor: oneActor((address) => kernel.actors.reset(address)),
   };
 }
@@ -65,7 +84,14 @@ function actorFilter(request: ListActorsRequest) {
   if (status === undefined && request.status !== ActorStatus.UNSPECIFIED) {
     refuse([{ at: "status", message: "is not known to this server" }]);
   }
-  const { keyPrefix = "", upgradeFailed = false, sorted = false } = request;
+  const {
+    keyPrefix = "",
+    upgradeFailed = false,
+    sorted = false,
+    order = ActorOrder.UNSPECIFIED,
+  } = request;
+  if (ORDERS[order] === undefined && order !== ActorOrder.UNSPECIFIED)
+    refuse([{ at: "order", message: "is not known to this server" }]);
   if (keyPrefix !== "" && (request.namespace === "" || request.agent === "")) {
     refuse([{ at: "key_prefix", message: "needs a namespace and an agent" }]);
   }
@@ -73,6 +99,7 @@ function actorFilter(request: ListActorsRequest) {
     keyPrefix,
     hasFailedUpgrade: upgradeFailed,
     isSorted: sorted,
+    order: ORDERS[order],
     ...agentFilter(request),
     ...(status !== undefined && { status }),
   };

@@ -25,6 +25,7 @@ export const EFFECT_KIND: Readonly<Record<TracedEffect["kind"], TraceEffectKind>
   event: TraceEffectKind.EVENT,
   "timer-set": TraceEffectKind.TIMER_SET,
   "timer-cancel": TraceEffectKind.TIMER_CANCEL,
+  destroy: TraceEffectKind.DESTROY,
 };
 
 export function encodeTraceEvent(event: KernelEvent): TraceEvent {

@@ -8,6 +8,7 @@ const CONTENTS: Readonly<Record<keyof AgentManifest, readonly string[]>> = {
   description: [],
   durability: [],
   reentrant: [],
+  expireAfterIdleMs: [],
   limits: [],
   attemptsMax: [],
   backoff: [],

@@ -9,6 +9,13 @@ export const HISTORY_ERRORS = define({
     text: "The history does not reach back that far.",
     hint: "Choose a later point. To keep more, raise spec.history.keepMs of the agent and retention.logBytesMax, or set backup.url.",
   },
+  TOO_MANY_DELETIONS: {
+    grpc: "FAILED_PRECONDITION",
+    http: 409,
+    retryable: false,
+    text: "Too many deleted actors wait for their erasure.",
+    hint: "Repeat the deletion after the time that the earlier ones have named. To remove more actors at once, delete the agent, or set spec.expireAfterIdleMs.",
+  },
   POINT_NOT_FOUND: {
     grpc: "NOT_FOUND",
     http: 404,

@@ -14,6 +14,7 @@ import {
   mapTrace,
   type ModuleInfo,
   OPTIONAL_EXPORTS,
+  DESTROY_FEATURE,
   OPTIONAL_FUNCTIONS,
   type RewrittenModule,
   VECTORS_FEATURE,
@@ -163,9 +164,14 @@ export function deployPipeline(
   };
 }
 
+const FEATURES_OF_IMPORTS: ReadonlyMap<string, string> = new Map([
+  ["nearest", VECTORS_FEATURE],
+  ["destroy", DESTROY_FEATURE],
+]);
+
 function featuresOf(exported: readonly string[], { imports }: ModuleInfo): string[] {
   const named = exported.filter((name) => name.startsWith(FEATURE_PREFIX));
-  return imports.some(({ name }) => name === "nearest") ? [...named, VECTORS_FEATURE] : named;
+  return [...named, ...imports.flatMap(({ name }) => FEATURES_OF_IMPORTS.get(name) ?? [])];
 }
 
 /** Changes an interpreter's memory limit without rewriting the module again. */

@@ -1,3 +1,4 @@
+import { requireFeature } from "../../base/cluster-version.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type {
   ActorFilter,
@@ -12,6 +13,7 @@ import type {
   StallLimits,
   StateEntry,
 } from "../../actors/contract/index.ts";
+import { activityKeyOf } from "../../actors/contract/index.ts";
 import { escapeKey, formatAddress, parsePlainAddress } from "../../actors/message/index.ts";
 import type { AgentAnnouncer } from "../agents/agent-announcer.ts";
 import type { AgentRegistry } from "../agents/agent-registry.ts";
@@ -23,23 +25,40 @@ export class ActorAdmin implements ActorOperations {
   private readonly registry: AgentRegistry;
   private readonly partitions: PartitionAccess;
   private readonly announcer: AgentAnnouncer;
+  private readonly clusterVersion: () => number;
 
-  constructor(registry: AgentRegistry, partitions: PartitionAccess, announcer: AgentAnnouncer) {
+  constructor(
+    registry: AgentRegistry,
+    partitions: PartitionAccess,
+    announcer: AgentAnnouncer,
+    clusterVersion: () => number,
+  ) {
+    this.clusterVersion = clusterVersion;
     this.registry = registry;
     this.partitions = partitions;
     this.announcer = announcer;
   }
 
   async list(filter: ActorFilter, page: FilteredPageRequest<ActorInfo>): Promise<Page<ActorInfo>> {
-    const { status, hasFailedUpgrade = false, keyPrefix = "" } = filter;
+    const { status, hasFailedUpgrade = false, keyPrefix = "", order } = filter;
+    if (order !== undefined)
+      requireFeature(this.clusterVersion(), "sleepers", "Sorting actors by their last activity");
     const { prefix, agent } = addressFilter(filter);
-    const wanted = { prefix: prefix + escapeKey(keyPrefix), agent, status, hasFailedUpgrade };
+    const wanted = {
+      prefix: prefix + escapeKey(keyPrefix),
+      agent,
+      status,
+      hasFailedUpgrade,
+      order,
+    };
     const read = (partition: number, after: string, max: number): Promise<ActorInfo[]> =>
       this.partitions.query({ kind: "actors", partition, ...wanted, after, max });
     // Filters the results here too, because nodes of earlier releases ignore `hasFailedUpgrade` in the query.
     const failed = (actor: ActorInfo): boolean =>
       actor.upgradeFailure !== undefined && page.shows?.(actor) !== false;
     const shown = hasFailedUpgrade ? { ...page, shows: failed } : page;
+    if (order !== undefined)
+      return this.partitions.sortedPage(shown, read, activityKeyOf, order === "newest");
     const method = filter.isSorted === true ? "sortedPage" : "page";
     return this.partitions[method](shown, read, ({ address }) => address);
   }

@@ -11,12 +11,15 @@ import {
   type DeadLetter,
   deadLetterSeqOf,
   type DeletedActor,
+  type DeletedActors,
   type ErasureOperations,
   type ErasureTimes,
   type IsDeleted,
+  type PageRequest,
   type PastDeletions,
+  type PrefixDeletion,
 } from "../../actors/contract/index.ts";
-import { agentOf, escapeAddress } from "../../actors/message/index.ts";
+import { agentOf, escapeAddress, plainAddress } from "../../actors/message/index.ts";
 import type { PartitionAccess } from "../../actors/pool/index.ts";
 import {
   type Tombstone,
@@ -29,13 +32,17 @@ import {
   readProgress,
 } from "../../actors/log/index.ts";
 import { ErasureRounds, type ErasureRoundsPorts } from "./erasure-rounds.ts";
-import { beginTombstone, completeTombstone, type TombstonePorts } from "./tombstoned-deletion.ts";
+import { beginTombstones, completeTombstones, type TombstonePorts } from "./tombstoned-deletion.ts";
 import { archiveDelayMs } from "./archive-reach.ts";
 import { ErasureDelays } from "./erasure-delays.ts";
 import { eraseNodeFiles, type NodeFilesPorts } from "./node-files.ts";
 
 const CHECK_MS = 3000;
 const LETTERS_PER_PAGE = 1000;
+/** Bounds deletions by prefix, so that each record of tombstones stays below half the size that JetStream accepts. */
+const TOMBSTONES_MAX = 1_000_000;
+/** Each deletion scans its partition's message ids and dead letters, and no turn runs meanwhile. */
+const DELETIONS_AT_ONCE = 32;
 /** If a tombstone is still pending after this time, the node that wrote it is presumed dead, and the driver completes the tombstone. */
 const PENDING_MS_MAX = 60_000;
 /** The time allowed for an erasure round is the history retention time, plus this many checkpoint intervals, plus WORK_MS. */
@@ -46,7 +53,7 @@ const WORK_MS = 300_000;
 export interface ErasurePorts
   extends Omit<ErasureRoundsPorts, "spacingMs" | "eraseStreams">, NodeFilesPorts {
   readonly partitions: PartitionAccess;
-  readonly actors: Pick<ActorOperations, "get">;
+  readonly actors: Pick<ActorOperations, "get" | "list">;
   readonly checkpointMs: number;
   /** Whether `eraseWith` will be called. If so, no round can finish before that call. */
   readonly hasStreams: boolean;
@@ -112,17 +119,52 @@ export class Erasure implements ErasureOperations {
     const existed = await this.#ports.actors.get(written).then(
       () => true,
       async (error: unknown) => {
+        // The partition deletes an actor whose data is lost, unless its index is damaged too.
+        if (hasCode(error, "ACTOR_UNREADABLE")) return true;
         const isMissing = hasCode(error, "ACTOR_NOT_FOUND") || hasCode(error, "AGENT_NOT_FOUND");
         if (isMissing && (await this.#hasRemains(actor, partition))) return false;
+        if (hasCode(error, "ACTOR_NOT_FOUND") && (await this.#mayHaveEnded(actor, partition)))
+          return false;
         throw error;
       },
     );
-    const pending = await beginTombstone(this.#tombstonePorts, tombstoneIdOf(actor), [partition]);
-    await partitions.control(partition, { kind: "delete", actor });
-    this.#ports.faultPoint("erasure.before-mark");
-    if (!(await completeTombstone(this.#tombstonePorts, tombstoneIdOf(actor), pending)))
-      throw trimmedTooEarly(written);
+    await this.#delete(partition, [actor], written);
     return { existed, ...this.#times };
+  }
+
+  async deleteActors(
+    { isDryRun, ...filter }: PrefixDeletion,
+    page: PageRequest,
+  ): Promise<DeletedActors> {
+    const { actors, partitions, clusterVersion, tombstones } = this.#ports;
+    requireFeature(clusterVersion(), "erasure", "Deleting actors");
+    const listed = await actors.list(filter, page);
+    const items = listed.items.map(({ address }) => address);
+    if (isDryRun) return { ...listed, items, erasedByMs: 0, archiveErasedByMs: 0 };
+    const { size } = (await tombstones.read()).tombstones;
+    if (items.length > 0 && size + items.length > TOMBSTONES_MAX) {
+      const text = `${size} deleted actors wait for their erasure, and at most ${TOMBSTONES_MAX} may.`;
+      throw new CaxtonError("TOO_MANY_DELETIONS", text);
+    }
+    for (const [partition, some] of Map.groupBy(items, (actor) => partitions.of(actor)))
+      await this.#delete(partition, some, some.map(plainAddress).join(", "));
+    return { ...listed, items, ...this.#times };
+  }
+
+  /** `names` is for the text of an error. */
+  async #delete(partition: number, actors: readonly string[], names: string): Promise<void> {
+    const { partitions } = this.#ports;
+    const ids = actors.map(tombstoneIdOf);
+    const pending = await beginTombstones(this.#tombstonePorts, ids, [partition]);
+    for (let at = 0; at < actors.length; at += DELETIONS_AT_ONCE) {
+      const some = actors.slice(at, at + DELETIONS_AT_ONCE);
+      await Promise.all(
+        some.map((actor) => partitions.control(partition, { kind: "delete", actor })),
+      );
+    }
+    this.#ports.faultPoint("erasure.before-mark");
+    if (!(await completeTombstones(this.#tombstonePorts, ids, pending)))
+      throw trimmedTooEarly(names);
   }
 
   /**
@@ -143,12 +185,12 @@ export class Erasure implements ErasureOperations {
       log.warn({ agent }, "kept the history of a deleted agent: the storage is full");
     };
     const pending = supports(clusterVersion(), "erasure")
-      ? await beginTombstone(this.#tombstonePorts, id, partitions.ids).catch(unlessFull)
+      ? await beginTombstones(this.#tombstonePorts, [id], partitions.ids).catch(unlessFull)
       : undefined;
     await remove();
     if (erases) await partitions.controlAll({ kind: "dead-letters-drop", deletedAgent: agent });
     const isSure =
-      pending && (await completeTombstone(this.#tombstonePorts, id, pending).catch(unlessFull));
+      pending && (await completeTombstones(this.#tombstonePorts, [id], pending).catch(unlessFull));
     if (erases && isSure === false) throw trimmedTooEarly(agent);
     return erases && pending ? this.#times : { erasedByMs: 0, archiveErasedByMs: 0 };
   }
@@ -166,6 +208,14 @@ export class Erasure implements ErasureOperations {
     const erasedByMs = Math.ceil(this.#ports.nowMs() + 2 * this.#roundMs);
     const delayMs = archiveDelayMs(this.#ports.backup);
     return { erasedByMs, archiveErasedByMs: delayMs === 0 ? 0 : erasedByMs + delayMs };
+  }
+
+  /** Whether actors of the agent have expired or destroyed themselves. The history may then have data of any key. */
+  async #mayHaveEnded(address: string, partition: number): Promise<boolean> {
+    const shares = await this.#ports.partitions.query({ kind: "agents", partition });
+    return shares.some(
+      ({ name, hasEndedActors }) => name === agentOf(address) && hasEndedActors === true,
+    );
   }
 
   async #hasRemains(address: string, partition: number): Promise<boolean> {
@@ -214,18 +264,22 @@ export class Erasure implements ErasureOperations {
 
   async #drive(deletions: Deletions, before: ErasureProgress): Promise<void> {
     const { nowMs, checkpointMs, isClustered, log } = this.#ports;
-    for (const [id, { pending }] of deletions.tombstones) {
-      if (
-        pending === undefined ||
-        nowMs() - pending.sinceMs < Math.min(PENDING_MS_MAX, WORK_CHECKPOINTS * checkpointMs)
-      )
+    const unfinished = Iterator.from(deletions.tombstones).filter(
+      ([, { pending }]) => pending !== undefined,
+    );
+    // The actors of a deletion by prefix are completed together, with one scan of the log.
+    for (const group of Map.groupBy(unfinished, ([, { pending }]) =>
+      JSON.stringify(pending),
+    ).values()) {
+      const [ids, pending] = [group.map(([id]) => id), group[0]![1].pending!];
+      if (nowMs() - pending.sinceMs < Math.min(PENDING_MS_MAX, WORK_CHECKPOINTS * checkpointMs))
         continue;
       // If this node is not in a cluster and has restarted since the deletion began, data written after the restart belongs to a new actor at that address.
       const hasRestarted = !isClustered && pending.sinceMs < this.#startedMs;
       const quietFromMs = hasRestarted ? this.#startedMs : nowMs();
       if (
-        !(await completeTombstone(this.#tombstonePorts, id, pending, quietFromMs)) &&
-        !isKeptId(id)
+        !(await completeTombstones(this.#tombstonePorts, ids, pending, quietFromMs)) &&
+        !ids.every(isKeptId)
       )
         log.warn(
           { sinceMs: pending.sinceMs },

@@ -8,6 +8,7 @@ import {
   type Tombstone,
   type TombstoneStore,
   deletionsInFrame,
+  keptIdOf,
   LATE_MS_MAX,
   type LogGap,
   LoggedErasures,
@@ -26,38 +27,42 @@ export interface TombstonePorts {
   readonly nowMs: () => number;
 }
 
-/** Called before the entries that delete an actor or an agent are written to these partitions. */
-export async function beginTombstone(
+/** Called before the entries that delete actors or an agent are written to these partitions. */
+export async function beginTombstones(
   { log, tombstones, nowMs }: TombstonePorts,
-  id: string,
+  ids: readonly string[],
   partitions: readonly number[],
 ): Promise<PendingDeletion> {
   const ends = partitions.map(async (each) => [each, await log.lastSequence(each)] as const);
   const pending = { sinceMs: nowMs(), after: Object.fromEntries(await Promise.all(ends)) };
-  let kept: PendingDeletion = pending;
-  await tombstones.change([id], (tombstone) => {
+  const earliest = { ...pending.after };
+  await tombstones.change(ids, (tombstone) => {
     // Keeps the start positions of an interrupted deletion, so that its log entries are still found.
-    kept = { ...pending, after: tombstone?.pending?.after ?? pending.after };
-    return { atMs: 0, positions: {}, ...tombstone, pending: kept };
+    const after = tombstone?.pending?.after ?? pending.after;
+    for (const [partition, last] of Object.entries(after))
+      earliest[partition] = Math.min(last, earliest[partition] ?? last);
+    return { atMs: 0, positions: {}, ...tombstone, pending: { ...pending, after } };
   });
-  return kept;
+  return { ...pending, after: earliest };
 }
 
 /**
- * Finds the deletion's log entries and writes their positions to the tombstone. Drops a new tombstone if there are no such entries. Resolves with false if the
+ * Finds the deletion's log entries and writes their positions to the tombstones. Drops a new tombstone if there are no such entries. Resolves with false if the
  * entries may have been trimmed already, in which case the deletion must be retried. `quietFromMs` is a time after which the deleted actors have written
  * nothing, so that any later data belongs to new actors.
  */
-export async function completeTombstone(
+export async function completeTombstones(
   { log, tombstones, nowMs }: TombstonePorts,
-  id: string,
+  ids: readonly string[],
   pending: PendingDeletion,
   quietFromMs = nowMs(),
 ): Promise<boolean> {
-  const found = await findEntries(log, id, pending);
-  const isUnsure = found.trimmed.some((partition) => !found.positions.has(partition)) || undefined;
-  const atMs = found.timeMs + Math.max(0, Math.min(quietFromMs - found.timeMs, LATE_MS_MAX));
-  await tombstones.change([id], (tombstone) => {
+  const { entries, trimmed } = await findEntries(log, ids, pending);
+  const mayBeTrimmed = (id: string): boolean =>
+    trimmed.some((partition) => !entries.get(id)!.positions.has(partition));
+  await tombstones.change(ids, (tombstone, id) => {
+    const found = entries.get(id)!;
+    const isUnsure = mayBeTrimmed(id) || undefined;
     const other = tombstone?.pending?.sinceMs === pending.sinceMs ? undefined : tombstone?.pending;
     if (found.positions.size === 0) {
       const kept = {
@@ -73,6 +78,7 @@ export async function completeTombstone(
     for (const [partition, position] of found.positions) {
       positions[partition] = Math.max(position, positions[partition] ?? 0);
     }
+    const atMs = found.timeMs + Math.max(0, Math.min(quietFromMs - found.timeMs, LATE_MS_MAX));
     const isWhole = Object.keys(pending.after).every((each) => found.positions.has(Number(each)));
     return {
       atMs: Math.max(atMs, tombstone?.atMs ?? 0),
@@ -82,7 +88,7 @@ export async function completeTombstone(
     };
   });
   await tombstones.read();
-  return !isUnsure;
+  return !ids.some(mayBeTrimmed);
 }
 
 /**
@@ -112,18 +118,34 @@ export async function restoreTombstones(
   }
 }
 
-async function findEntries(log: Log, id: string, { after }: PendingDeletion) {
+/** The log entries of one deletion: their positions by partition, and the time of the newest. */
+interface DeletionEntries {
+  readonly positions: Map<number, number>;
+  timeMs: number;
+}
+
+async function findEntries(
+  log: Log,
+  ids: readonly string[],
+  { after }: PendingDeletion,
+): Promise<{ entries: Map<string, DeletionEntries>; trimmed: number[] }> {
   const ranges = Object.entries(after).map(([partition, last]) => {
     return { partition: Number(partition), from: last + 1, to: Infinity };
   });
-  const found = { positions: new Map<number, number>(), timeMs: 0, trimmed: [] as number[] };
-  const onGap = (_: LogGap, { partition }: ScanRange): void => void found.trimmed.push(partition);
+  const entries = new Map<string, DeletionEntries>(
+    ids.map((id) => [id, { positions: new Map(), timeMs: 0 }]),
+  );
+  const trimmed: number[] = [];
+  const onGap = (_: LogGap, { partition }: ScanRange): void => void trimmed.push(partition);
   for await (const { header, frame } of scanInTimeOrder(log, ranges, onGap)) {
     for (const { name, position } of deletionsInFrame(frame, header)) {
-      if (!id.startsWith(tombstoneIdOf(name))) continue;
-      found.positions.set(header.partition, position);
-      found.timeMs = header.timeMs;
+      for (const id of [tombstoneIdOf(name), keptIdOf(name)]) {
+        const found = entries.get(id);
+        if (found === undefined) continue;
+        found.positions.set(header.partition, position);
+        found.timeMs = header.timeMs;
+      }
     }
   }
-  return found;
+  return { entries, trimmed };
 }

@@ -21,6 +21,7 @@ export class ExcerptRecovery extends StepRecovery {
     const { frameNo, elapsedMs, wallMs, pausedMs } = frame;
     Object.assign(this.state.time, { elapsedMs, wallMs, pausedMs, lastNowMs, entryMs: elapsedMs });
     this.state.lastSeq = lastSeq;
+    this.state.local.entryPosition = () => logPosition(frameNo, from);
     this.#deliveries = deliveries.values();
     if (bytes.length > 0) {
       this.#origin = logPosition(frameNo, from) - NO_HEADER.length;

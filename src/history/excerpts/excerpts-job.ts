@@ -20,7 +20,7 @@ import {
 } from "../../actors/partition/index.ts";
 import { type CursorPorts, recoveryAt, revisionsIn } from "../rebuild/partition-cursor.ts";
 import { noLongerKept } from "../rebuild/past-code.ts";
-import { loadSleepers, readWakes, sleepersOf } from "../rebuild/past-sleepers.ts";
+import { loadActors, readWakes, sleepersOf } from "../rebuild/past-sleepers.ts";
 import type { ExcerptEntry, ExcerptFrame } from "./excerpt-format.ts";
 import { actorsOf, rulesEntryOf } from "./namespace-state.ts";
 import { PartBuilder } from "./part-builder.ts";
@@ -71,11 +71,11 @@ async function withSleepers(
     bytes += bytesOf(namespace);
     try {
       for (const share of shares.get(namespace) ?? []) {
-        for await (const page of sleepersOf(blobs, state, share))
-          await loadSleepers(blobs, recovery, page);
+        for await (const addresses of sleepersOf(blobs, state, share))
+          await loadActors(blobs, recovery, addresses);
         dropSleepers(state, share);
         const paged = [...share.actors].filter(({ inbox }) => inbox.pages.length > 0);
-        await loadSleepers(
+        await loadActors(
           blobs,
           recovery,
           paged.map(({ address }) => address),

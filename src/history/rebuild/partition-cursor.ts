@@ -21,7 +21,7 @@ import {
 import { ExcerptWalk } from "../excerpts/excerpt-walk.ts";
 import { noLongerKept, type PastCode } from "./past-code.ts";
 import { PastFrames } from "./past-frames.ts";
-import { loadSleepers, readWakes } from "./past-sleepers.ts";
+import { loadActors, readWakes } from "./past-sleepers.ts";
 import type { HistoryStart, PastSource } from "./source.ts";
 import { type LoggedStep, StepRecovery } from "./steps.ts";
 
@@ -112,7 +112,7 @@ export class PartitionCursor {
 
   /** Moves those of the actors that sleep into the state. */
   load(addresses: readonly string[]): Promise<void> {
-    return loadSleepers(this.#ports.source.blobs, this.#recovery, addresses);
+    return loadActors(this.#ports.source.blobs, this.#recovery, addresses);
   }
 
   /** Applies entries up to the next step of the actor `watched` that passes `isWanted`, and returns that step. Returns undefined at the limit or log end. */

@@ -43,7 +43,7 @@ export function readWakes(
 }
 
 /** Moves those of the actors that sleep into the recovery's state, and their messages up to `mailUpToSeq`. */
-export function loadSleepers(
+export function loadActors(
   blobs: RangeSource,
   recovery: PartitionRecovery,
   addresses: readonly string[],

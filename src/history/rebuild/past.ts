@@ -21,7 +21,7 @@ import { type CursorPorts, PartitionCursor } from "./partition-cursor.ts";
 import type { PastCode } from "./past-code.ts";
 import type { PastMemoryPorts } from "./past-memory.ts";
 import { sleepersOf } from "./past-sleepers.ts";
-import { type HistoryBounds, Seek } from "./seek.ts";
+import { type HistoryBounds, type Life, Seek } from "./seek.ts";
 import type { HistoryStart, PastSource } from "./source.ts";
 
 /** Limits on a job's WebAssembly instances. A job uses few at a time, but the byte limit also bounds those that await garbage collection. */
@@ -43,6 +43,7 @@ export class Past {
   readonly code: PastCode;
   readonly executor: WasmExecutor;
   readonly #cursors = new Set<PartitionCursor>();
+  readonly #lives = new Map<string, Life>();
 
   constructor(ports: PastPorts) {
     const { code, eventKey, limits } = ports;
@@ -74,7 +75,8 @@ export class Past {
       this.#cursor(partition, address),
       this.ports.bounds(address),
     ]);
-    const seek = new Seek(cursor, starts, address, bounds);
+    const life = point.kind === "now" ? undefined : await this.#lifeOf(address, point);
+    const seek = new Seek(cursor, starts, address, bounds, life);
     const ports = this.#memoryPorts((...part) => source.blobs.readRange(...part));
     const reopen = async (
       error: unknown,
@@ -95,12 +97,28 @@ export class Past {
     const past = new ActorPast(address, { timeMs: seek.earliestMs }, cursor, ports, reopen);
     try {
       past.step = await seek.to(point);
+      if (past.actor !== undefined && !this.#lives.has(address)) {
+        const until = point.kind === "now" ? Infinity : past.position;
+        this.#lives.set(address, { from: past.actor.firstPosition, until });
+      }
       return past;
     } catch (error) {
       await past.close();
       if (triesLeft === 0) throw error;
       return reopen(error, point, triesLeft - 1);
     }
+  }
+
+  /**
+   * Returns the part of the log in which the job searches for the actor. An address may have had several actors, whose turns have the same numbers.
+   * A job is about the present one. If there is none, it is about the actor at the first time or message that it opens.
+   */
+  async #lifeOf(address: string, point: PastMoment): Promise<Life | undefined> {
+    if (this.#lives.has(address)) return this.#lives.get(address);
+    const now = await this.open(address, { kind: "now" });
+    const none = { from: now.position, until: Infinity };
+    await now.close();
+    return this.#lives.get(address) ?? (point.kind === "turn" ? none : undefined);
   }
 
   /**

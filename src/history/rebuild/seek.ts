@@ -13,6 +13,12 @@ export interface HistoryBounds {
   readonly timeMs: number;
 }
 
+/** The log positions between which an address belongs to one actor. */
+export interface Life {
+  readonly from: number;
+  readonly until: number;
+}
+
 const positionOf = ({ stateFrameNo }: HistoryStart): number => logPosition(stateFrameNo + 1, 0);
 
 const KNOWN_STARTS_MAX = 1000;
@@ -32,12 +38,16 @@ export class Seek {
     cursor: PartitionCursor,
     starts: readonly HistoryStart[],
     address: string,
-    bounds: HistoryBounds,
+    erased: HistoryBounds,
+    { from, until }: Life = { from: 0, until: Infinity },
   ) {
+    const bounds = { ...erased, position: Math.max(erased.position, from) };
     const first = starts.findLastIndex(
       (start) => positionOf(start) <= bounds.position || start.timeMs < bounds.timeMs,
     );
-    this.#starts = starts.slice(Math.max(0, first));
+    this.#starts = starts
+      .slice(Math.max(0, first))
+      .filter((start, i) => i === 0 || positionOf(start) <= until);
     this.earliestMs = Math.max(starts[0]!.timeMs, bounds.timeMs);
     this.#cursor = cursor;
     this.#address = address;
@@ -58,6 +68,12 @@ export class Seek {
         if (point.timeMs < this.earliestMs)
           throw this.#tooOld(new Date(point.timeMs).toISOString());
         await this.#begin(starts.findLastIndex(({ timeMs }) => timeMs <= point.timeMs));
+        // The present actor has taken over from one that ended after that time.
+        if (this.#cursor.timeMs > point.timeMs && this.#hasSuccessor)
+          throw this.#tooOld(
+            new Date(point.timeMs).toISOString(),
+            ", or when an earlier actor with its key ended",
+          );
         return this.#pass(point);
       case "position":
         return this.#toPosition(point.position);
@@ -80,6 +96,12 @@ export class Seek {
   /** Advances to the limit. Passes the address, so that the cursor can skip gaps in which the actor had no turns. */
   #pass(limit: CursorLimit): Promise<LoggedStep | undefined> {
     return this.#cursor.advance(limit, this.#address, () => false);
+  }
+
+  get #hasSuccessor(): boolean {
+    return (
+      this.#cursor.state.actorByAddress(this.#address)?.firstPosition === this.#bounds.position
+    );
   }
 
   get #turn(): number {

@@ -14,6 +14,7 @@ import {
   EFFECT_AT_KIND,
   EFFECT_AT_NUMBER,
   EFFECT_AT_SHORT,
+  EFFECT_DESTROY,
   EFFECT_EMIT,
   EFFECT_HANDLER,
   EFFECT_HANDLER_AT_NUMBER,
@@ -154,6 +155,7 @@ function effectText(bytes: Buffer, at: number, isOwn: boolean): EffectText | und
     const repeat = everyMs === 0 ? "" : `, then every ${everyMs} ms`;
     return { name: "timer", content: `in ${delayMs} ms${repeat}${payload && `: ${payload}`}` };
   }
+  if (kind === EFFECT_DESTROY) return { name: "destroy", content: "" };
   const word = KEYED_NAMES[kind];
   if (word === undefined) return undefined;
   const { key, value } = keyedEffect(bytes, at);

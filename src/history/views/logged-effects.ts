@@ -5,6 +5,7 @@ import {
   EFFECT_AT_KIND,
   EFFECT_AT_NUMBER,
   EFFECT_AT_SHORT,
+  EFFECT_DESTROY,
   EFFECT_EMIT,
   EFFECT_HANDLER_END,
   EFFECT_HANDLER_HEADER_BYTES,
@@ -34,6 +35,7 @@ const KINDS: Readonly<Partial<Record<number, TracedEffectKind>>> = {
   [EFFECT_EMIT]: "event",
   [EFFECT_TIMER_SET]: "timer-set",
   [EFFECT_TIMER_CANCEL]: "timer-cancel",
+  [EFFECT_DESTROY]: "destroy",
 };
 
 /** Decodes the effect at this offset. Returns undefined for effects that only change the list of open handlers. */
@@ -41,6 +43,7 @@ export function tracedEffect(bytes: Buffer, at: number): TracedEffect | undefine
   const code = bytes[at + EFFECT_AT_KIND]!;
   const kind = KINDS[code];
   if (kind === undefined) return undefined;
+  if (kind === "destroy") return { kind, name: "", bytes: 0 };
   const message = sentMessageAt(bytes, at);
   if (message !== undefined) {
     const { id, sender, receiver, extensions, content, end } = envelopeParts(bytes, message);

@@ -41,6 +41,8 @@ const CONTROL_NAMES: Readonly<Partial<Record<Control["kind"], string>>> = {
   restore: "rollback",
   deploy: "deployment",
   remove: "removal",
+  expire: "expiry",
+  destroy: "destruction",
 };
 
 /** Describes steps. Call `logged` or `replayed` exactly once per step, because an HTTP call spans several steps. */
@@ -174,7 +176,7 @@ export class StepViews {
       const isCut = bytes[at + EFFECT_AT_KIND] === EFFECT_SHORT_REQUEST;
       return { kind, name, request: this.#calls.request(ask, message.content, isCut) };
     }
-    if (kind === "timer-cancel") return { kind, name };
+    if (kind === "timer-cancel" || kind === "destroy") return { kind, name };
     if (kind !== "timer-set")
       return { kind, name, value: Uint8Array.from(keyedEffect(bytes, at).value) };
     const payload = at + EFFECT_TIMER_HEADER_BYTES;

@@ -176,6 +176,11 @@ class Context:
             raise ValueError(f'The outcome "{name}" must be 1 to 63 of A-Z, a-z, 0-9, _, - and dots.')
         self.emit(f"caxton.outcome.{name}", "")
 
+    def destroy(self) -> None:
+        handlers.require_alive(self._handler)
+        if _caxton.config_get(b"\0destroy") is None:
+            raise RuntimeError("This node has no ctx.destroy(): upgrade all nodes of the cluster.")
+
 
 def current_context() -> Context:
     """Returns the context of the handler whose code calls this."""

@@ -167,6 +167,7 @@ class CheckpointReader {
       share.restoreAtMs = reader.option(() => reader.f64());
     }
     if (this.version >= 11) share.boundsWayBack = reader.u8() === 1;
+    if (this.version >= 12) share.hasEndedActors = reader.u8() === 1;
     state.agents.set(name, share);
     return share;
   }
@@ -194,6 +195,8 @@ class CheckpointReader {
     actor.activeMs = this.version >= 12 ? reader.f64() : state.time.wallMs;
     if (this.version < 12) return actor;
     actor.newestSeq = reader.f64();
+    actor.firstPosition = reader.f64();
+    actor.isEnding = reader.u8() === 1;
     restorePages(state, actor, readPages(reader));
     return actor;
   }

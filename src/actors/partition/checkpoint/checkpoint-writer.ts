@@ -112,6 +112,7 @@ class CheckpointWriter {
       });
       if (this.has("rollouts")) this.rollout(share);
       if (this.has("loggedLimits")) writer.u8(share.boundsWayBack ? 1 : 0);
+      if (this.has("actorEnds")) writer.u8(Number(share.hasEndedActors));
     });
     const agentIndex = new Map(agents.map((share, i) => [share, i]));
     const packIndex = new Map(packs.map((pack, i) => [pack, i]));
@@ -120,7 +121,8 @@ class CheckpointWriter {
       this.actor(actor, packIndex);
       if (this.has("rollouts")) this.versions(actor, packIndex);
       if (!this.has("sleepers")) return;
-      for (const each of [actor.activeMs, actor.newestSeq]) writer.f64(each);
+      for (const each of [actor.activeMs, actor.newestSeq, actor.firstPosition]) writer.f64(each);
+      writer.u8(Number(actor.isEnding));
       writePages(writer, actor.inbox.pages);
     });
     const actorIndex = new Map(actors.map((actor, i) => [actor, i]));

@@ -82,6 +82,8 @@ export class PartitionRecovery implements EntryVisitor {
   private upgradeParts: IndexedTurn[] = [];
   private readonly replacementParts = new ReplacementParts();
   private lastFrameNo = 0;
+  /** Offset of the entry that is being applied. */
+  private entryAt = 0;
   private lastCrc = 0;
   private epoch = 0;
   private checkpointFrameNo = 0;
@@ -97,6 +99,7 @@ export class PartitionRecovery implements EntryVisitor {
     this.state = new PartitionState(identity);
     this.wakes = new RecoveredWakes(this.state);
     this.revision = revision;
+    this.state.local.entryPosition = () => logPosition(this.lastFrameNo, this.entryAt);
   }
 
   /** Starts from a checkpoint instead of an empty state. Called before the first frame is applied. */
@@ -131,16 +134,20 @@ export class PartitionRecovery implements EntryVisitor {
   /** Wakes the actor if it sleeps, without an entry. That changes nothing but where the actor is, so history does it for the actors that it watches. */
   *load(wake: WakeFields): BlobReading<void> {
     yield* this.wakes.read([wake]);
-    const actor = this.wakes.take(wake);
-    if (actor !== undefined) this.locate(actor);
+    this.takeWake(wake);
+  }
+
+  private takeWake(wake: WakeFields): Actor | undefined {
+    const loaded = this.wakes.take(wake);
+    const actor = this.state.actorByAddress(wake.address);
+    for (const message of loaded) this.located.set(message.seq, { actor, message });
+    return actor;
   }
 
   wake(wake: WakeFields): void {
     this.entries.neutral++;
-    const actor = this.wakes.take(wake);
-    if (actor !== undefined) this.locate(actor);
-    const exists = wake.isEnding === true || this.state.actorByAddress(wake.address) !== undefined;
-    invariant(exists, "an actor that wakes exists");
+    const actor = this.takeWake(wake);
+    invariant(actor !== undefined || wake.isHeadOnly === true, "an actor that wakes exists");
   }
 
   /** Applies the next frame. The caller may reuse the frame's buffer afterwards. */
@@ -154,7 +161,7 @@ export class PartitionRecovery implements EntryVisitor {
 
   /** Applies the next entry of the frame that has begun. Returns false if there is none. */
   applyNext(entries: EntryCursor): boolean {
-    const { offset } = entries;
+    const offset = (this.entryAt = entries.offset);
     try {
       const isApplied = entries.next(this);
       if (isApplied) this.entries.all++;
@@ -326,7 +333,7 @@ export class PartitionRecovery implements EntryVisitor {
     const { attempts } = failure;
     const { actor, message } = this.take(failure);
     invariant(actor !== undefined, "a failed turn is an actor's");
-    this.state.turnFailed(actor, message, attempts);
+    this.state.turnFailed(actor, message, attempts, failure.atMs);
     actor.phase = { kind: "backoff", retryAtMs: this.state.servedMs + backOffMs(actor, attempts) };
   }
 

@@ -127,7 +127,10 @@ function totalsHash({ name, isEphemeral, actorCount, pendingBytes }: AgentShare)
 /** Allocates no memory if the actor has no open handlers, asks or timers. */
 function actorHash(actor: Actor): number {
   const { handlers, asks, timers } = actor;
-  const flags = Number(actor.phase.kind === "quarantined") + (actor.failedUpgrade ? 2 : 0);
+  const flags =
+    Number(actor.phase.kind === "quarantined") +
+    (actor.failedUpgrade ? 2 : 0) +
+    (actor.isEnding ? 4 : 0);
   const versions = mix(mix(actor.hash, actor.revision.id), actor.pin?.revision.id ?? 0);
   const hash = mix(mix(versions, flags), actor.turnsTotal);
   if (handlers.size + asks.size + timers.size === 0) return hash;

@@ -46,6 +46,8 @@ export function applyReplacement(
     state.setTimer({ ...timer, actor, payload: ownCopyOf(payload, 0, payload.length) });
   }
   actor.turnsTotal++;
+  actor.activeMs = nowMs;
+  actor.isEnding = false;
   if (memory.form !== "initial") {
     actor.revision = revision;
     if (memory.form === "image") actor.baseState = undefined;

@@ -91,7 +91,7 @@ export class Replacements {
   readonly #host: PartitionProcessor;
   /** Turn of each actor's newest replacement in this epoch. */
   readonly #newest = new WeakMap<Actor, number>();
-  readonly #serials = new WeakMap<Actor, number>();
+  readonly #serials = new WeakMap<Actor, { serial: number; firstPosition: number }>();
   readonly #describedAtMs = new WeakMap<Actor, number>();
   #lastSerial = 0;
 
@@ -141,8 +141,13 @@ export class Replacements {
 
   #serialOf(actor: Actor): number {
     this.#describedAtMs.set(actor, this.#host.clock.elapsedMs());
-    if (!this.#serials.has(actor)) this.#serials.set(actor, ++this.#lastSerial);
-    return this.#serials.get(actor)!;
+    const { firstPosition } = actor;
+    // An actor that ends with waiting mail passes its object on to its successor.
+    if (this.#serials.get(actor)?.firstPosition !== firstPosition) {
+      this.#serials.set(actor, { serial: ++this.#lastSerial, firstPosition });
+      this.#newest.delete(actor);
+    }
+    return this.#serials.get(actor)!.serial;
   }
 
   #isAsSeen({ address, seen, allowsNewTurns, origin, copy }: ReplaceRequest): boolean {

@@ -11,7 +11,7 @@ import type { AgentShare } from "../state/agent-share.ts";
 import { type AgentSleepers, type StandIn, TRAIT } from "../state/agent-sleepers.ts";
 import type { Unreadable } from "../state/index/reading.ts";
 import { mustRestore } from "../state/pending-restore.ts";
-import { type ControlDone, endsWorkOf } from "../write-control.ts";
+import { type ControlDone, endsMailboxes, endsWorkOf } from "../write-control.ts";
 import { Job, type Steps } from "./job.ts";
 import { awaitsUpgrade } from "./sleep-rules.ts";
 import { lacksExamples, type ScanPorts, SleeperScan, type Wanted } from "./sleeper-scans.ts";
@@ -92,7 +92,8 @@ export class BackgroundWakes {
       return;
     }
     const share = endsWorkOf(this.#host, control);
-    if (share === undefined || !hasStoredWork(share)) {
+    const needsPages = share !== undefined && endsMailboxes(this.#host, control) && hasPages(share);
+    if (share === undefined || (!needsPages && share.sleepers?.has(OPEN_WORK) !== true)) {
       this.#host.control(control, done);
       return;
     }
@@ -102,7 +103,9 @@ export class BackgroundWakes {
 
   *#wakeFirst(share: AgentShare, control: Control, done: ControlDone): Steps {
     const wakeDamage = yield* this.#wakeOpenWork(share);
-    const damage = (yield* this.#loadPages(share)) ?? wakeDamage;
+    const isRefused = wakeDamage !== undefined && control.kind !== "remove";
+    const needsPages = !isRefused && endsMailboxes(this.#host, control);
+    const damage = (needsPages ? yield* this.#loadPages(share) : undefined) ?? wakeDamage;
     // A deletion goes ahead, because it is the only way to get rid of actors whose blobs are lost for good.
     if (damage !== undefined && control.kind === "remove") {
       const pages = [...share.actors].flatMap(({ inbox }) => inbox.pages);
@@ -218,10 +221,8 @@ export class BackgroundWakes {
 const OPEN_WORK = TRAIT.handlers | TRAIT.mail;
 const BUSY = TRAIT.handlers | TRAIT.promises | TRAIT.timers;
 
-function hasStoredWork({ sleepers, actors }: AgentShare): boolean {
-  return (
-    sleepers?.has(OPEN_WORK) === true || actors.values().some(({ inbox }) => inbox.pages.length > 0)
-  );
+function hasPages({ actors }: AgentShare): boolean {
+  return actors.values().some(({ inbox }) => inbox.pages.length > 0);
 }
 
 /** Whether a change of the agent has given sleepers something to do. An actor for which this holds must not be allowed to sleep again unchanged. */

@@ -107,8 +107,10 @@ export function* storePages(
   }
   ports.images.flush();
   const { newest } = state.images;
-  // A waiting entry may be about a message far from the front.
-  yield () => state.images.isDurable(newest) && !frames.hasWaiting;
+  yield () => state.images.isDurable(newest);
+  // A waiting entry may be about a message far from the front. On a busy partition, entries wait until no more turns begin.
+  frames.quiesce();
+  yield () => !frames.hasWaiting;
   for (const { actor, added } of plans) {
     const { inbox } = actor;
     inbox.pages = inbox.pages.map((page) => copies.get(page) ?? page);
@@ -121,6 +123,7 @@ export function* storePages(
         still.flat(),
       );
   }
+  frames.resume();
 }
 
 function mayLeave({ inbox, agent }: Actor, messages: readonly PendingMessage[]): boolean {

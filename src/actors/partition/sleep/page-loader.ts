@@ -31,8 +31,11 @@ export class PageLoader {
   }
 
   /** Loads the first page of the actor's mailbox, and calls `then` in a later `step`. */
-  load(actor: Actor, then: Loaded): void {
-    if (this.#waiting.getOrInsert(actor, []).push(then) > 1) return;
+  load(actor: Actor, then?: Loaded): void {
+    const isReading = this.#waiting.has(actor);
+    const waiting = this.#waiting.getOrInsert(actor, []);
+    if (then !== undefined) waiting.push(then);
+    if (isReading) return;
     const { state, ports } = this.#host;
     const page = actor.inbox.pages[0]!;
     this.#readings.run(readPage(state.images, page), (result) => {

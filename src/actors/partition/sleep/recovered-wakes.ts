@@ -1,8 +1,9 @@
 /** Reads the sleepers and the pages of mail that frames need, before a recovery applies these frames, which it does synchronously. */
+import { invariant } from "../../../base/assert.ts";
+import { pushAll } from "../../../base/collections/long-lists.ts";
 import { supports } from "../../../base/cluster-version.ts";
 import type { WakeFields } from "../../../storage/frame-codec.ts";
 import { wakesIn } from "../../../storage/frame-entries.ts";
-import type { Actor } from "../state/actor.ts";
 import { type BlobReading, Unreadable } from "../state/index/reading.ts";
 import { pageIn } from "../state/paged-mail.ts";
 import type { PartitionState } from "../state/partition-state.ts";
@@ -37,6 +38,7 @@ export class RecoveredWakes {
   readingsFor(frames: readonly Buffer[]): BlobReading<void>[] {
     if (!supports(this.#state.clusterVersion, "sleepers")) return [];
     const byAddress = Map.groupBy(frames.flatMap(wakesIn), ({ address }) => address);
+    // Only an earlier frame can have deleted the actor whose data can't be read.
     return Array.from(byAddress.values(), (wakes) =>
       frames.length === 1 ? this.read(wakes) : this.#readAhead(wakes),
     );
@@ -52,11 +54,11 @@ export class RecoveredWakes {
   /** Reads what the entries of one actor need. */
   *read(wakes: readonly WakeFields[]): BlobReading<void> {
     const state = this.#state;
-    for (const { address, mailUpToSeq = 0, isEnding = false } of wakes) {
+    for (const { address, mailUpToSeq = 0, isHeadOnly = false } of wakes) {
       const actor = state.actorByAddress(address);
-      if (actor === undefined && !this.#isRead(address, isEnding))
-        this.#read.set(address, yield* readSleeper(state, address, isEnding ? [] : ALL_PIECES));
-      if (isEnding) return;
+      if (actor === undefined && !this.#isRead(address, isHeadOnly))
+        this.#read.set(address, yield* readSleeper(state, address, isHeadOnly ? [] : ALL_PIECES));
+      if (isHeadOnly) return;
       for (const page of (actor?.inbox ?? this.#read.get(address)?.head)?.pages ?? []) {
         if (page.firstSeq > mailUpToSeq) break;
         if (!this.#pages.has(page.firstSeq))
@@ -65,33 +67,34 @@ export class RecoveredWakes {
     }
   }
 
-  #isRead(address: string, isEnding: boolean): boolean {
+  #isRead(address: string, isHeadOnly: boolean): boolean {
     const found = this.#read.get(address);
-    return found === undefined ? this.#read.has(address) : isEnding || "work" in found;
+    return found === undefined ? this.#read.has(address) : isHeadOnly || "work" in found;
   }
 
-  /** Applies the entry. Returns the actor if it has got messages that were not in memory. Throws `Unreadable`. */
-  take({ address, mailUpToSeq = 0, isEnding = false }: WakeFields): Actor | undefined {
+  /** Applies the entry. Returns the messages that have entered memory. Throws `Unreadable`. */
+  take({ address, mailUpToSeq = 0, isHeadOnly = false }: WakeFields): PendingMessage[] {
     const state = this.#state;
     const [found, damage] = [this.#read.get(address), this.#damaged.get(address)];
     this.#read.delete(address);
-    let woken: Actor | undefined;
+    const loaded: PendingMessage[] = [];
     if (found !== undefined && isStillListed(state, found)) {
-      if (isEnding) unlistSleeper(state, found);
-      else woken = wakeSleeper(state, found as StoredSleeper).actor;
+      if (isHeadOnly) unlistSleeper(state, found);
+      else pushAll(loaded, wakeSleeper(state, found as StoredSleeper).actor.inbox);
     }
     const actor = state.actorByAddress(address);
     const isUnread = found === undefined && shareWithSleepers(state, address) !== undefined;
     if (damage !== undefined && actor === undefined && isUnread) throw damage;
-    if (actor === undefined) return undefined;
+    if (actor === undefined) return loaded;
     const { inbox } = actor;
     for (let page = inbox.pages[0]; page && page.firstSeq <= mailUpToSeq; page = inbox.pages[0]) {
       const messages = this.#pages.get(page.firstSeq);
-      if (messages === undefined) throw damage!;
+      if (messages === undefined && damage !== undefined) throw damage;
+      invariant(messages !== undefined, "a page is read before its entry is applied");
       this.#pages.delete(page.firstSeq);
       pageIn(state, actor, messages);
-      woken = actor;
+      pushAll(loaded, messages);
     }
-    return woken;
+    return loaded;
   }
 }

@@ -13,7 +13,7 @@ import { dropEndedWaits, releaseActor } from "../state/sleepers.ts";
 import { type RunPorts, RunWriter } from "./run-writer.ts";
 import type { Steps } from "./job.ts";
 import { ACTOR_BYTES } from "../state/counters-and-settings.ts";
-import { dataBytesOf, dueMsOf, totalsOf, traitsOf } from "./sleep-rules.ts";
+import { dataBytesOf, dueMsOf, hasNoWork, totalsOf, traitsOf } from "./sleep-rules.ts";
 import {
   type SleeperHead,
   INLINE_BYTES_MAX,
@@ -127,7 +127,11 @@ export class SleepBatch {
     const isTimerDue = actor.timers.values().some(({ dueMs }) => dueMs === head.dueMs);
     const keys = keysOf(agent, address, head);
     const record = Buffer.from(encode(() => writeHead(scratch, head)));
-    const values = [record, NO_VALUE, isTimerDue ? TIMER_DUE : NO_VALUE];
+    const values = [
+      record,
+      hasNoWork(state, actor) ? NO_VALUE : HAS_WORK,
+      isTimerDue ? TIMER_DUE : NO_VALUE,
+    ];
     for (const [i, key] of keys.entries()) entries.set(key, values[i]);
     this.#leaving.push({ actor, sleepers, head, keys, images });
     return bytes;
@@ -171,6 +175,8 @@ export class SleepBatch {
     if (examples.length < EXAMPLES_MAX) examples.push(actor.address);
     sleepers.nextDueMs = Math.min(sleepers.nextDueMs, Math.floor(head.dueMs));
     sleepers.addedDueMs = Math.min(sleepers.addedDueMs, Math.floor(head.dueMs));
+    if (hasNoWork(state, actor))
+      sleepers.expiryFromMs = Math.min(sleepers.expiryFromMs, head.activeMs);
     state.sleepers.newestSeq = Math.max(state.sleepers.newestSeq, actor.newestSeq);
     ports.executor.drop(actor);
     if (actor.restorePoint !== undefined) ports.executor.drop(actor.restorePoint.saved);
@@ -181,6 +187,8 @@ export class SleepBatch {
 const NO_VALUE = Buffer.alloc(0);
 /** Value of an entry by due time, if a timer is what is due. */
 export const TIMER_DUE = Buffer.of(1);
+/** Value of an entry by activity, if the actor can't expire. */
+export const HAS_WORK = Buffer.of(1);
 
 function imagesOf({ image, restorePoint }: Actor): (ActorImage | undefined)[] {
   return [image, restorePoint?.saved.image];

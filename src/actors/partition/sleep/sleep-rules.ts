@@ -6,6 +6,7 @@ import { type Actor, unrepliedOf } from "../state/actor.ts";
 import type { AgentShare } from "../state/agent-share.ts";
 import { type SleeperTotals, TRAIT, type Traits } from "../state/agent-sleepers.ts";
 import { ITEM_BYTES } from "../state/counters-and-settings.ts";
+import type { PartitionState } from "../state/partition-state.ts";
 import { pendingRestore } from "../state/pending-restore.ts";
 
 /** An actor stays awake if something is due within two checkpoint intervals, or within this time if that is shorter. */
@@ -43,17 +44,24 @@ export function maySleep(host: PartitionProcessor, actor: Actor, intervalMs: num
   const { state, clock, oldWork, replacements, rehearsals, upgrades } = host;
   const { agent, address } = actor;
   if (!isStored(actor) || (actor.restorePoint && !isStored(actor.restorePoint.saved))) return false;
-  if (agent.isEphemeral || agent.keepsAwake || isOccupied(actor)) return false;
+  if (agent.isEphemeral || agent.keepsAwake || actor.isEnding || isOccupied(actor)) return false;
   // These are listed or changed without a message to the actor.
   if (actor.restartsTotal > 0 || state.socketKeys.has(actor) || hasScheduledRun(actor))
     return false;
   if (state.deadLetters.hasTimersOf(address) || pendingRestore(actor) !== undefined) return false;
-  if (oldWork.keepsAwake(actor) || replacements.isPrepared(actor) || rehearsals.isRunning)
+  if (oldWork.keepsAwake(actor) || replacements.isPrepared(actor) || rehearsals.keepsAwake(actor))
     return false;
   if (awaitsUpgrade(actor, agent, clock.servedMs()) || upgrades.isDue(actor)) return false;
   // The timers of a suspended agent's sleepers wait until it is resumed.
   if (agent.suspended !== undefined) return true;
   return dueMsOf(host, actor) > clock.elapsedMs() + Math.min(2 * intervalMs, NEAR_MS_MAX);
+}
+
+/** Whether the actor has no mail, timers, asks, open handlers or WebSockets. Only such an actor expires. */
+export function hasNoWork({ socketKeys, deadLetters }: PartitionState, actor: Actor): boolean {
+  const { pendingMessages, timers, asks, handlers, address } = actor;
+  if (pendingMessages + timers.size + asks.size + handlers.size > 0) return false;
+  return !socketKeys.has(actor) && !deadLetters.hasTimersOf(address);
 }
 
 function isStored({ phase, turns, newImage, unwritten, isQueued }: Actor): boolean {

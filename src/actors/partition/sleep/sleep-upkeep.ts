@@ -11,8 +11,10 @@ import type { PartitionProcessor } from "../processor.ts";
 import type { Actor } from "../state/actor.ts";
 import { ACTOR_BYTES } from "../state/counters-and-settings.ts";
 import type { Pack, PackIdentity } from "../state/image-packs.ts";
+import type { MailPage } from "../state/message-queue.ts";
 import { sleeperPacksOf } from "../state/sleepers.ts";
 import { BackgroundWakes } from "./background-wakes.ts";
+import { Expiry } from "./expiry.ts";
 import { IndexRewriter, type RewriteSlot } from "./index-rewriter.ts";
 import type { Unreadable } from "../state/index/reading.ts";
 import type { RunPorts } from "./run-writer.ts";
@@ -30,6 +32,8 @@ const BATCH_BYTES_MIN = 4096;
 /** Memory of the messages in one page of a long mailbox. With little memory, it is this share of the partition's. */
 const PAGE_BYTES_MAX = 128 * 1024;
 const PAGE_SHARE = 1 / 16;
+/** Size of the pages that one checkpoint copies out of packs. */
+const MOVED_BYTES_MAX = 16 * 1024 * 1024;
 /** A record must fit into a pack. */
 const DATA_BYTES_MAX = 1024 * 1024 * 1024;
 /** Share of their memory that awake actors keep while the process is short of memory. */
@@ -63,6 +67,7 @@ export class SleepUpkeep {
   mayFindSleepers = true;
   readonly #host: PartitionProcessor;
   readonly #ports: UpkeepPorts & RunPorts;
+  readonly #expiry: Expiry;
   /** Value of `counters.grownBytes` when actors were last chosen. */
   #grownBefore = 0;
   /** Estimated memory of the awake actors, without `grownBytes`. */
@@ -80,12 +85,15 @@ export class SleepUpkeep {
     const damaged = (damage: Unreadable): void => host.ports.damaged(undefined, damage);
     this.#host = host;
     this.#ports = { ...ports, index, packs: state.images };
+    const mayWake = (): boolean =>
+      this.grownBytes <= 2 * this.#bytesMax && !host.frames.isQuiescing;
+    this.#expiry = new Expiry(host, { damaged, mayWake });
     this.background = new BackgroundWakes(host, {
       ...ports,
       damaged,
       aheadMs: wakeAheadMs(ports.intervalMs),
       condemned: this.condemned,
-      mayWake: () => this.grownBytes <= 2 * this.#bytesMax && !host.frames.isQuiescing,
+      mayWake,
     });
     this.rewriter = new IndexRewriter({
       ...this.#ports,
@@ -104,17 +112,23 @@ export class SleepUpkeep {
     host.onChange = () => {
       this.background.review();
       this.rewriter.review();
+      this.#expiry.review();
     };
   }
 
   get hasWork(): boolean {
-    return this.background.hasWork || this.rewriter.hasWork;
+    return this.background.hasWork || this.rewriter.hasWork || this.#expiry.hasWork;
+  }
+
+  get tickInMs(): number {
+    return Math.min(this.background.tickInMs, this.#expiry.tickInMs);
   }
 
   /** Called in each round of the worker's loop while the partition is open. */
   step(): void {
     this.background.step();
     this.rewriter.step();
+    this.#expiry.step();
   }
 
   /** The partition's share of `limits.awakeActorBytesMax`. */
@@ -158,10 +172,13 @@ export class SleepUpkeep {
     const { state, waker } = this.#host;
     if (isLogFull || !this.#isEnabled) return undefined;
     const pageBytes = Math.min(PAGE_BYTES_MAX, this.#bytesMax * PAGE_SHARE);
+    let movedBytes = 0;
+    const mustMove = ({ pack, length }: MailPage): boolean =>
+      garbage.has(pack) && (movedBytes += length) - length < MOVED_BYTES_MAX;
     const plans = [...state.actors].flatMap((actor) => {
       if (actor.inbox.length === 0) return [];
       const added = fullPagesOf(actor, pageBytes);
-      const moved = actor.inbox.pages.filter(({ pack }) => garbage.has(pack));
+      const moved = actor.inbox.pages.filter(mustMove);
       return added.length + moved.length > 0 ? { actor, added, moved } : [];
     });
     if (plans.length === 0) return undefined;

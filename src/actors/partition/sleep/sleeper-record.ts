@@ -135,6 +135,7 @@ export function writeWork(writer: BinaryWriter, actor: Actor, sleepers: AgentSle
   writer.u32(actor.stateBytes);
   writer.f64(actor.turnsTotal);
   writer.f64(actor.newestSeq);
+  writer.f64(actor.firstPosition);
   writer.option(actor.failedUpgrade, (reason) => writer.utf8(reason));
   writeHandlers(writer, actor.handlers.values());
   writer.list(actor.inbox, (message) => writeMessage(writer, message));
@@ -170,6 +171,7 @@ export function readWork(
   const counts = { stateKeys: reader.u32(), stateBytes: reader.u32() };
   actor.turnsTotal = reader.f64();
   actor.newestSeq = reader.f64();
+  actor.firstPosition = reader.f64();
   actor.failedUpgrade = reader.option(() => reader.utf8());
   for (const handler of readHandlers(reader).values()) actor.open(handler);
   reader.list(() => state.restore(actor, actor.inbox, readMessage(reader)));

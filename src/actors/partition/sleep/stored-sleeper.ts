@@ -6,6 +6,7 @@ import { catchUp } from "../deploy-to-actor.ts";
 import type { Actor, ActorImage } from "../state/actor.ts";
 import type { AgentShare } from "../state/agent-share.ts";
 import { type AgentSleepers, type Cohort, TOTALS } from "../state/agent-sleepers.ts";
+import { ITEM_BYTES } from "../state/counters-and-settings.ts";
 import type { ImagePacks, PackSlice } from "../state/image-packs.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import { restorePages } from "../state/paged-mail.ts";
@@ -114,12 +115,13 @@ function* readRecord<K extends PieceName>(
   return { head, read };
 }
 
-/** Whether the sleeper's agent was not deleted since the read. */
+/** Whether the sleeper has neither woken nor ended since it was read, and its agent was not deleted. The index must still have the same runs. */
 export function isStillListed(
   state: PartitionState,
-  { address, sleepers }: IndexedSleeper,
+  { address, share, sleepers }: IndexedSleeper,
 ): boolean {
-  return shareWithSleepers(state, address)?.sleepers === sleepers;
+  if (shareWithSleepers(state, address)?.sleepers !== sleepers) return false;
+  return !state.sleepers.index.deleted.has(keyOf(share, address));
 }
 
 /** Creates an actor with the versions of a cohort. */
@@ -180,7 +182,10 @@ export function unlistSleeper(
 ): void {
   const { deleted } = state.sleepers.index;
   invariant(!deleted.has(keyOf(share, address)), "an actor that wakes was asleep");
-  for (const key of keysOf(share, address, head)) deleted.add(key);
+  const keys = keysOf(share, address, head);
+  for (const key of keys) deleted.add(key);
+  // The keys stay in memory until a checkpoint writes their tombstones.
+  state.counters.grownBytes += keys.length * ITEM_BYTES;
   const cohort = countSleeper(state, share, head, -1);
   cohort.examples = cohort.examples.filter((each) => each !== address);
   addTotals(state, share, head.totals, -1);

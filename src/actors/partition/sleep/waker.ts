@@ -170,11 +170,18 @@ export class Waker {
   }
 
   /** Removes a sleeper without reading its data. The caller has reserved the space, and next writes the entry that removes the actor. */
-  end(sleeper: IndexedSleeper): void {
-    const { address } = sleeper;
-    this.#host.frames.writer.wake({ address, isEnding: true });
-    unlistSleeper(this.#host.state, sleeper);
+  unlist(sleeper: IndexedSleeper): void {
+    const { state, frames } = this.#host;
+    const { address, share } = sleeper;
+    frames.writer.wake({ address, isHeadOnly: true });
+    unlistSleeper(state, sleeper);
+    share.countActor(state.id, -1);
     this.#damaged.delete(address);
+  }
+
+  /** Whether the actor is being woken. */
+  isWaking(address: string): boolean {
+    return this.#reading.has(address);
   }
 
   get hasDamage(): boolean {

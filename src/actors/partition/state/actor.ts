@@ -226,10 +226,14 @@ export class Actor {
    */
   unwritten = 0;
   turnsTotal = 0;
-  /** Time of the newest turn on the agents' clock. Before the first turn, about the time of the actor's creation. */
+  /** Time of the newest turn, failed turn or revert on the agents' clock. Before the first turn, about the time of the actor's creation. */
   activeMs = 0;
   /** `seq` of the newest message that has entered the mailbox, from cluster version 9 on. */
   newestSeq = 0;
+  /** Log position at which the actor began to exist, or 0 if unknown. Earlier turns at its address were those of an actor that has ended. */
+  firstPosition = 0;
+  /** Set by a turn that has called `destroy`. The actor takes no new message, and ends as soon as `mayEnd` is true. */
+  isEnding = false;
   /** Set whenever the actor is looked up or gets work. A batch of sleepers clears it, to learn whether its stored record is still true. */
   isUsed = false;
   flags: ActorFlags | undefined = undefined;
@@ -482,6 +486,18 @@ export class Actor {
     this.lostAnswerSeq = 0;
   }
 
+  /** Whether the actor handles new messages while a handler is open. */
+  get isReentrant(): boolean {
+    return this.revision.manifest.reentrant && !this.isEnding;
+  }
+
+  /** Whether the actor has destroyed itself, and has finished its handlers and HTTP calls. Its timers don't matter. */
+  get mayEnd(): boolean {
+    if (!this.isEnding || this.handlers.size > 0) return false;
+    if (this.asks.values().some(({ request }) => request !== undefined)) return false;
+    return Iterator.from(this.answers).every(({ flags }) => (flags & FLAG_TIMER) !== 0);
+  }
+
   get pendingMessages(): number {
     return this.inbox.length + this.answers.length;
   }
@@ -494,7 +510,7 @@ export class Actor {
     const answer = this.answers.first;
     // A cancel message comes first: the guest must not continue a handler that the host has ended.
     if (answer !== undefined && (answer.flags & FLAG_CANCEL) !== 0) return answer;
-    if (this.handlers.size > 0 && !this.revision.manifest.reentrant) return answer;
+    if (this.isEnding || (this.handlers.size > 0 && !this.isReentrant)) return answer;
     if (mustRestore(this) || this.hasLastAnswers) return answer;
     return this.nextInOrder();
   }

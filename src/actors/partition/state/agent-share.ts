@@ -83,6 +83,8 @@ export class AgentShare {
   drainUntilMs = 0;
   /** Whether a rollback's wait for an actor's work has a deadline. False until a deployment or pin with `boundedWayBack`, so a Caxton upgrade adds none. */
   boundsWayBack = false;
+  /** Whether an actor has ever expired or destroyed itself in this partition. */
+  hasEndedActors = false;
   suspended: string | undefined = undefined;
   /** Undefined unless the agent has, or had, flags with variants. */
   flags: AgentFlags | undefined = undefined;
@@ -152,6 +154,11 @@ export class AgentShare {
     if (this.canary === undefined) return undefined;
     if (revision === this.canary.revision.id) return this.usage.canary;
     return revision === this.revision.id ? this.usage.stable : undefined;
+  }
+
+  /** Counts an actor that is created or has ended, for the quotas `actorsMax`. */
+  countActor(partition: number, sign: 1 | -1): void {
+    for (const { actors } of this.meters) if (actors !== undefined) actors[partition]! += sign;
   }
 
   /** Adds a size change of an actor's image or key-value state to `dataBytes`. The saved actors of restore points don't count. */

@@ -67,6 +67,8 @@ export class AgentSleepers {
   nextDueMs = Infinity;
   /** Like `nextDueMs`, for the actors that have fallen asleep since the newest scan for due ones began. Not stored. */
   addedDueMs = Infinity;
+  /** No sleeper that can expire was last active before this time, except those that a running scan will find. Not stored. */
+  expiryFromMs = 0;
   readonly cohorts = new Map<number, Cohort>();
   /** The oldest first. The last one is the agent's present deployment. */
   deployments: Deployment[];

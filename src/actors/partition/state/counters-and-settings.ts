@@ -37,6 +37,8 @@ export class LocalSettings {
   sizeRefusal: QuotaRefusal | undefined = undefined;
   /** Set by the owner, which must have looked up each address that has no actor in memory. A recovery trusts the `wake` entries instead. */
   lookUps: LookUps | undefined = undefined;
+  /** Returns the log position of the entry that is being applied. */
+  entryPosition: () => number = () => 0;
   /** False in copies that only read history. Deduplication ids affect no other state, and are slow to rebuild. */
   keepsClientIds = true;
   /** Called when the outcome of a client's ask is known. The owner answers the client when that outcome is durable. */

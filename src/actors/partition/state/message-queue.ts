@@ -1,4 +1,5 @@
 import { invariant } from "../../../base/assert.ts";
+import { partitionPoint } from "../../../base/collections/binary-search.ts";
 import { sum } from "../../../base/collections/long-lists.ts";
 import type { PackSlice } from "./image-packs.ts";
 import type { PendingMessage } from "./pending-message.ts";
@@ -27,6 +28,7 @@ export class MessageQueue {
   length = 0;
   /** In the order of `seq`, without overlap. */
   pages = NO_PAGES;
+  private pagedMessages = 0;
   /** The messages in memory that follow the front. Undefined without pages. */
   private back: PendingMessage[] | undefined = undefined;
 
@@ -40,10 +42,30 @@ export class MessageQueue {
     return this.back !== undefined && message === this.last;
   }
 
+  /** Whether the front is so short that the first page should be loaded. */
+  get needsPage(): boolean {
+    if (this.back === undefined) return false;
+    return this.length - this.pagedMessages - this.back.length <= this.pages[0]!.messages + 1;
+  }
+
+  /** Replaces the first page by its messages. Takes time only for these, however long the front is. */
+  loadPage(read: readonly PendingMessage[]): void {
+    const back = this.back!;
+    this.pages = this.pages.slice(1);
+    const belowSeq = this.pages[0]?.firstSeq ?? Infinity;
+    const between = back.splice(
+      0,
+      partitionPoint(back.length, (i) => back[i]!.seq < belowSeq),
+    );
+    for (const message of [...read, ...between].sort((a, b) => a.seq - b.seq)) this.link(message);
+    this.pagedMessages -= read.length;
+    if (this.pages.length === 0) this.back = undefined;
+  }
+
   /** Replaces the content. `messages` must be in order, and with pages that is the order of `seq`. */
   arrange(messages: readonly PendingMessage[], pages: readonly MailPage[]): void {
     this.first = this.last = this.back = undefined;
-    this.length = sum(pages.map((page) => page.messages));
+    this.length = this.pagedMessages = sum(pages.map((page) => page.messages));
     this.pages = pages;
     const frontBelowSeq = pages[0]?.firstSeq ?? Infinity;
     for (const message of messages) {
@@ -58,10 +80,11 @@ export class MessageQueue {
 
   push(message: PendingMessage): void {
     this.length++;
-    if (this.back !== undefined) {
-      this.back.push(message);
-      return;
-    }
+    if (this.back === undefined) this.link(message);
+    else this.back.push(message);
+  }
+
+  private link(message: PendingMessage): void {
     if (this.last === undefined) this.first = message;
     else this.last.next = message;
     this.last = message;

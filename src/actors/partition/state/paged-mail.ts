@@ -37,8 +37,7 @@ export function pageIn(
   { inbox }: Actor,
   read: readonly PendingMessage[],
 ): void {
-  const messages = [...inbox, ...read].sort((a, b) => a.seq - b.seq);
-  inbox.arrange(messages, inbox.pages.slice(1));
+  inbox.loadPage(read);
   state.counters.grownBytes += memoryOf(read);
 }
 

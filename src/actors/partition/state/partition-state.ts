@@ -341,11 +341,12 @@ export class PartitionState {
     const address = bytes.toString("latin1", from, to);
     const share = this.agents.get(agentOf(address));
     if (share === undefined) return undefined;
-    for (const { actors } of share.meters) if (actors !== undefined) actors[this.id]!++;
+    share.countActor(this.id, 1);
     this.assertAbsent(address);
     this.local.lookUps?.created(address);
     const actor = this.addActor(address, hash, share);
     actor.activeMs = Math.max(this.time.lastNowMs, this.time.wallMs);
+    actor.firstPosition = this.local.entryPosition();
     return actor;
   }
 
@@ -377,7 +378,7 @@ export class PartitionState {
    */
   private isReentrant(actor: Actor, flags: number, bytes: Buffer, offset: number): boolean {
     if (!isAwaited(flags) || actor.handlers.size === 0) return false;
-    return !actor.revision.manifest.reentrant && waitsForAsker(actor, bytes, offset);
+    return !actor.isReentrant && waitsForAsker(actor, bytes, offset);
   }
 
   /** Called when a client's message is accepted. Stores its id for deduplication. */
@@ -584,9 +585,11 @@ export class PartitionState {
   }
 
   /** Counts a failed turn. Its message stays in the mailbox. */
-  turnFailed(actor: Actor, message: PendingMessage, attempts: number): void {
+  turnFailed(actor: Actor, message: PendingMessage, attempts: number, atMs: number): void {
     message.attempts = attempts;
     message.crashMarkers = 0;
+    // An actor must not expire while a bug fails all its messages.
+    actor.activeMs = atMs;
     actor.agent.messagesFailed++;
     this.counters.turnsFailed++;
     countFlagFailure(actor);
@@ -649,6 +652,7 @@ export class PartitionState {
     actor.timers.clear();
     for (const handler of actor.handlers.values()) actor.close(handler);
     this.resetMemory(actor, this.time.lastNowMs);
+    actor.isEnding = false;
     this.actors.remove(actor);
     return left;
   }

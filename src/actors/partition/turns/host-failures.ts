@@ -80,7 +80,7 @@ export class HostFailures {
     this.retry(actor, { reason: "a page of the mailbox is being read", whenLoaded });
   }
 
-  /** Wakes the actor as soon as what is being loaded has arrived, or after a delay for any other failure. */
+  /** Wakes the actor as soon as its code or page has arrived, or after a delay for any other failure. */
   retry(actor: Actor, { reason, whenLoaded }: MissingCode): void {
     if (whenLoaded === undefined) {
       this.postpone(actor, reason);

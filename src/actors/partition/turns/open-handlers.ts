@@ -223,7 +223,7 @@ function close(state: PartitionState, actor: Actor, handler: Handler): void {
 export function isStuck(actor: Actor): boolean {
   if (actor.handlers.size === 0) return false;
   const [oldest] = actor.handlers.keys();
-  if (actor.revision.manifest.reentrant && oldest! > actor.lostAnswerSeq) return false;
+  if (actor.isReentrant && oldest! > actor.lostAnswerSeq) return false;
   if (actor.asks.size > 0 || actor.answers.length > 0) return false;
   // The actor is not stuck if it has a timer that can still fire, or a sleep without end, which the author intended. An
   // interval timer does not count while its tick is being handled, because the next tick comes only after that.

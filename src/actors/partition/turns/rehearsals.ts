@@ -43,9 +43,9 @@ export class Rehearsals {
     this.host = host;
   }
 
-  /** No actor may fall asleep meanwhile. */
-  get isRunning(): boolean {
-    return this.running.length + this.waking > 0;
+  /** Whether a rehearsal may need the actor, which must then stay in memory. */
+  keepsAwake({ agent }: Actor): boolean {
+    return this.waking > 0 || this.running.some(({ revision }) => revision.agent === agent.name);
   }
 
   /** Starts a rehearsal. Groups the agent's actors by the code that they run, and samples up to `actorsMax` actors from each of some groups. */
@@ -91,11 +91,12 @@ export class Rehearsals {
     if (needsUpgrade(actor, revision)) {
       const source = sourceOf(actor);
       const failure = this.replay?.actor === source ? this.replay.failure : undefined;
-      if (failure === undefined && source.phase.kind === "idle" && source.live === undefined) {
+      if (failure === undefined && this.mayReplay(source)) {
         this.replay = { actor: source };
+        this.host.ports.memory.withdraw(source);
         this.host.turns.requestReplay(source);
       }
-      if (this.isRestoring(source) || source.unwritten > 0) return false;
+      if (source.phase.kind === "recovering" || source.unwritten > 0) return false;
       const outcome = failure ?? this.rehearse(source, revision);
       if (outcome === "awaits-code") return false;
       if (outcome !== undefined) {
@@ -119,9 +120,10 @@ export class Rehearsals {
     return true;
   }
 
-  /** Whether the actor gets its live memory without further help. Replaying a ready one would bypass the memory quota's queue, and could block it. */
-  private isRestoring({ phase, live, revision }: Actor): boolean {
-    if (phase.kind !== "ready" || live !== undefined) return phase.kind === "recovering";
+  /** A ready actor is replayed too, because a backlog or a quota may delay its turn for long. */
+  private mayReplay({ phase, live, revision }: Actor): boolean {
+    if (live !== undefined || phase.kind !== "ready")
+      return live === undefined && phase.kind === "idle";
     return this.host.ports.executor.missingCode(revision) === undefined;
   }
 

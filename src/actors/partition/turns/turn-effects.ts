@@ -9,6 +9,7 @@ import {
   EFFECT_AT_KIND,
   EFFECT_AT_NUMBER,
   EFFECT_AT_SHORT,
+  EFFECT_DESTROY,
   EFFECT_EMIT,
   EFFECT_FUEL,
   EFFECT_HANDLER,
@@ -105,6 +106,9 @@ export function applyEffects(
         break;
       case EFFECT_TIMER_CANCEL:
         clearTimer(state, actor, bytes.readBigUInt64LE(at + EFFECT_TIMER_AT_ID));
+        break;
+      case EFFECT_DESTROY:
+        actor.isEnding = true;
         break;
       case EFFECT_HANDLER:
         handler = handlerAt(actor.handlers, own, bytes, at);

@@ -30,6 +30,8 @@ export type TurnControl =
       readonly revision: number;
       readonly reason: string;
     }
+  /** Removes an actor that has called `destroy`. If messages wait, they go to a new actor. */
+  | { readonly kind: "destroy"; readonly actor: string }
   /** Gives the actor the state of its restore point (see ../state/restore-point.ts). */
   | { readonly kind: "restore"; readonly actor: string };
 
@@ -44,7 +46,7 @@ export interface TurnHost extends MailHost {
   readonly waker: MailHost["waker"] & {
     knowsReceivers(effects: Buffer, from: number, to: number): boolean;
     whenKnown(address: string, then: () => void): void;
-    readonly pages: { load(actor: Actor, then: (damage?: Error) => void): void };
+    readonly pages: { load(actor: Actor, then?: (damage?: Error) => void): void };
   };
   readonly crashSuspects: CrashGuard;
   readonly oldWork: {
@@ -82,6 +84,8 @@ export interface TurnPorts extends MailPorts {
 export interface MemoryQuotas {
   /** Returns whether the actor's memory may be loaded now. If not, `goOn` is called when the caller should try again. */
   admit(actor: Actor, goOn: (actor: Actor) => void): boolean;
+  /** Called when the actor gets its memory in another way. If it waits here, calls its `goOn`, or it would hold memory that those ahead of it need. */
+  withdraw(actor: Actor): void;
   /** Called when the actor's turns in a batch have ended. May unload the actor's memory. */
   ran(actor: Actor): void;
 }

@@ -9,12 +9,13 @@
  *    affected.
  */
 import { copyOf } from "../../../base/bytes.ts";
-import { supports } from "../../../base/cluster-version.ts";
+import { SINCE, supports } from "../../../base/cluster-version.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
 import { MOVED_OVERHEAD_BYTES, TURN_OVERHEAD_BYTES } from "../../../storage/frame-codec.ts";
 import type { FailureFields } from "../../../storage/frame-codec.ts";
 import { TURN_DONE, TURN_FAILED, TURN_LEFT_OPEN } from "./turn-batch.ts";
 import type { SendCounter, TurnBatch, TurnFailure } from "./turn-batch.ts";
+import { EFFECT_AT_KIND, EFFECT_DESTROY, effectOffsets } from "../../message/effects.ts";
 import { FLAG_CANCEL, FLAG_REPLY } from "../../message/envelope-codes.ts";
 import { shortenRequests } from "../../message/logged-requests.ts";
 import { TurnMetrics } from "../state/turn-metrics.ts";
@@ -111,8 +112,8 @@ export class Turns {
   wake(actor: Actor): void {
     this.host.pressure.measure(actor);
     if (actor.phase.kind !== "idle" || actor.agent.suspended !== undefined) return;
-    const hasMessage = actor.next() !== undefined;
-    if (!hasMessage && !this.host.upgrades.isDue(actor) && actor.shortRequests === 0) return;
+    const hasWork = actor.next() !== undefined || actor.mayEnd;
+    if (!hasWork && !this.host.upgrades.isDue(actor) && actor.shortRequests === 0) return;
     actor.phase = READY;
     actor.isUsed = true;
     // An actor that was quarantined and released may still be in the queue. If it were queued twice, it would run a
@@ -163,6 +164,11 @@ export class Turns {
     const { upgrades, pressure } = this.host;
     actor.isQueued = false;
     if (actor.phase.kind !== "ready") return false;
+    if (actor.mayEnd) {
+      actor.phase = IDLE;
+      this.endIfDestroyed(actor);
+      return false;
+    }
     // Must run before `actor.next()`: once an upgrade deadline has passed, `isDue` sets `lastAnswers`, which changes the next message.
     const mustUpgrade = upgrades.isDue(actor);
     const next = actor.next();
@@ -217,6 +223,7 @@ export class Turns {
       this.hostFailures.waitForPage(actor);
       return;
     }
+    if (actor.inbox.needsPage) this.host.waker.pages.load(actor);
     if (!this.host.crashSuspects.isCleared(actor, next)) {
       actor.phase = IDLE;
       return;
@@ -265,6 +272,7 @@ export class Turns {
         continue;
       }
       this.growth.check(batch, i);
+      if (!supports(this.state.clusterVersion, "actorEnds")) this.refuseDestroy(batch, i);
       if (this.credit.undoes(batch, i)) {
         this.settleWithoutCredit(batch, i);
         continue;
@@ -300,6 +308,16 @@ export class Turns {
       if (batch.long[i] !== undefined && actor.delaysUpgrade) this.host.upgrades.review(actor);
       this.wake(actor);
     }
+  }
+
+  /** Fails a turn that has called `destroy`, because earlier nodes could not read its entry. */
+  private refuseDestroy(batch: TurnBatch, i: number): void {
+    const { bytes } = batch.ring;
+    const effects = effectOffsets(bytes, batch.ringFrom[i], batch.ringTo[i]);
+    if (!effects.some((at) => bytes[at + EFFECT_AT_KIND] === EFFECT_DESTROY)) return;
+    if (batch.long[i] !== undefined) this.host.ports.executor.drop(batch.actors[i]!);
+    const reason = `destroy needs cluster version ${SINCE.actorEnds}: upgrade all nodes`;
+    batch.fail(i, { code: "CLUSTER_VERSION_TOO_OLD", reason });
   }
 
   /** Charges and rolls back a turn that was stopped as too long or lacks credit, so that it can run again. A stopped turn runs on another thread then. */
@@ -419,6 +437,12 @@ export class Turns {
     if (events > 0) this.frames.openFrame.hasEvents = true;
     this.mail.failures.disposeUndelivered();
     if (message.isCrashSuspect) this.host.crashSuspects.hasResult(message);
+    // Does not leave this to the next batch, so that the entry is in the same frame as the reply.
+    this.endIfDestroyed(actor);
+  }
+
+  private endIfDestroyed(actor: Actor): void {
+    if (actor.mayEnd) this.host.control({ kind: "destroy", actor: actor.address });
   }
 
   private finish(
@@ -519,12 +543,13 @@ export class Turns {
     actor.phase = { kind: "backoff", retryAtMs };
     if (isLast) this.keepForReplay(actor, message);
     this.whenWritable(actor, () => {
+      const atMs = clock.nowMs() + delayMs;
       if (!actor.agent.isEphemeral) {
         const { seq, logPosition } = message;
         const failure = { seq, messagePosition: logPosition, attempts, ...turn };
-        this.frames.writer.turnFailed({ ...failure, atMs: clock.nowMs() + delayMs });
+        this.frames.writer.turnFailed({ ...failure, atMs });
       }
-      this.state.turnFailed(actor, message, attempts);
+      this.state.turnFailed(actor, message, attempts, atMs);
       // Writes the dead letter in the same frame as the failure, because a crash between the two entries would give the message another attempt.
       if (isLast)
         this.writeDeadLetter(actor, message, finalCode(code, this.state.clusterVersion), reason);

@@ -82,6 +82,7 @@ export class PartitionAccess {
     { pageSize, pageToken, shows }: FilteredPageRequest<T>,
     read: (partition: number, after: string, max: number) => Promise<T[]>,
     keyOf: (item: T) => string,
+    isDescending = false,
   ): Promise<Page<T>> {
     let [, after] = parsePageToken(pageToken);
     const items: T[] = [];
@@ -89,7 +90,7 @@ export class PartitionAccess {
       const parts = await Promise.all(this.ids.map((partition) => read(partition, after, max)));
       const found = parts
         .flat()
-        .sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))
+        .sort((a, b) => (keyOf(a) < keyOf(b) === isDescending ? 1 : -1))
         .slice(0, max);
       pushAll(items, shows === undefined ? found : found.filter(shows));
       if (items.length > pageSize) {

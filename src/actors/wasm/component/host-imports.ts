@@ -52,6 +52,7 @@ function sharedWithCore(turn: TurnContext): Partial<Record<HostName, HostFunctio
     log: core["log"],
     now: core["now"],
     random: core["random"],
+    destroy: core["destroy"],
   };
 }
 

@@ -113,6 +113,7 @@ export const HOST_FUNCTIONS = {
   config: witFunction({ name: STRING }, OPTIONAL_STRING),
   flag: witFunction({ name: STRING }, OPTIONAL_BOOL),
   self: witFunction({}, STRING),
+  destroy: witFunction({}),
 } as const satisfies Readonly<Record<string, WitFunction>>;
 
 export const REQUIRED_FUNCTIONS = {

@@ -32,7 +32,11 @@ export const CAXTON_IMPORTS = {
   ask64: type(["i32", "i32", "i64"], "i64"),
   timer_set64: type(["i64", "i64", "i32", "i32"]),
   nearest: type(i32s(7), "i32"),
+  destroy: type([]),
 } as const satisfies ImportTable;
+
+/** Marks a revision whose module imports `destroy`, which earlier nodes can't link. */
+export const DESTROY_FEATURE = "caxton:destroy";
 
 export const WASI_IMPORTS = {
   args_get: type(i32s(2), "i32"),

@@ -1,5 +1,7 @@
-/** The host calls of module `caxton` (see docs/reference/agent-abi.md). HostCalls has those for events, timers, failures, config, flags and `self`. */
+/** The host calls of module `caxton` (see docs/reference/agent-abi.md). HostCalls has those for events, timers, failures, config, flags, `self` and `destroy`. */
 import {
+  EFFECT_DESTROY,
+  EFFECT_DESTROY_BYTES,
   EFFECT_EMIT,
   EFFECT_KEYED_HEADER_BYTES,
   EFFECT_TIMER_AT_DELAY,
@@ -28,6 +30,8 @@ const FAIL_TEXT_BYTES_MAX = 8192;
 const CARRIED_PART_BYTES = 65_536;
 /** Python gets each part by calling `config_get` with this name. With a new host call, nodes of earlier releases could not link the interpreter. */
 const CARRIED_NAME = "\0carried";
+/** Python calls `destroy` in the same way. An earlier node has no such value, so the runtime notices that nothing has happened. */
+const DESTROY_NAME = "\0destroy";
 
 export class HostCalls {
   private readonly turn: TurnContext;
@@ -104,6 +108,13 @@ export class HostCalls {
     trap("OVERLOADED", `${text}: clear those that it no longer needs, or raise limits.timersMax`);
   }
 
+  destroy(): void {
+    const { turn } = this;
+    turn.requireMessage("destroy");
+    turn.reserve(EFFECT_DESTROY, 0, 0, EFFECT_DESTROY_BYTES);
+    turn.isDestroying = true;
+  }
+
   /** Fails the turn. The message is retried after `AGENT_FAILED`, but not after `AGENT_REFUSED`. */
   fail(code: "AGENT_FAILED" | "AGENT_REFUSED", ptr: number, len: number): never {
     const { turn } = this;
@@ -118,6 +129,10 @@ export class HostCalls {
     const start = turn.range(key, keyLen, "config_get");
     const name = turn.memory.bytes.toString("utf8", start, start + (keyLen >>> 0));
     if (turn.carried !== undefined && name === CARRIED_NAME) return this.carried(bufferLen);
+    if (name === DESTROY_NAME && turn.revision.guestKind === "python") {
+      this.destroy();
+      return Buffer.alloc(0);
+    }
     if (turn.wantedTimers !== undefined && name === WANTED_TIMERS_CONFIG)
       return Buffer.from(`[${turn.wantedTimers.join()}]`);
     const { config } = turn.revision.manifest;
@@ -217,6 +232,7 @@ export function caxtonImports(turn: TurnContext) {
     timer_set64: (id: bigint, delayMs: bigint, p: number, l: number) =>
       calls.timerSet(id, Number(delayMs), p, l),
     nearest: nearestImport(turn),
+    destroy: () => calls.destroy(),
   };
 }
 

@@ -109,6 +109,8 @@ export class TurnContext {
   replied = false;
   /** True if the turn has read the clock or a random number. A retry of its message may then have another result. */
   usedRandomness = false;
+  /** True if the turn has called `destroy`. The actor's next message must then not run in this memory. */
+  isDestroying = false;
   /** Numbers of the handlers that had replied when the turn switched to another handler with `actFor`. */
   private readonly repliers = new Set<number>();
   /** Numbers of the handlers that this turn has ended, except for its own. */
@@ -193,7 +195,7 @@ export class TurnContext {
     this.message = message;
     this.handler = handler;
     this.replied = handler?.replied ?? false;
-    this.usedRandomness = false;
+    this.usedRandomness = this.isDestroying = false;
     this.revision = revision;
     this.ringStart = this.ring.cursor;
     this.logLinesLeft = LOG_LINES_PER_TURN_MAX;

@@ -40,6 +40,7 @@ export const HOST_FUNCTION_NAMES = [
   "evaluate",
   "collectGarbage",
   "nearest",
+  "destroy",
 ] as const;
 
 export type HostFunctionName = (typeof HOST_FUNCTION_NAMES)[number];

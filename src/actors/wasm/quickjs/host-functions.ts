@@ -124,6 +124,10 @@ function messageFunctions(turn: TurnContext, caxton: CaxtonImports) {
       timers.timerSet(BigInt(id!), delayMs!, 0, 0, everyMs, isOfActor === 1);
       return undefined;
     },
+    destroy: () => {
+      caxton.destroy();
+      return undefined;
+    },
     timerCancel: (guest, [id]) => {
       caxton.timer_cancel(BigInt(guest.numberOf(id!)));
       return undefined;

@@ -46,6 +46,17 @@ export class MemoryGate implements MemoryQuotas {
     return false;
   }
 
+  withdraw(actor: Actor): void {
+    const { name } = actor.agent;
+    const others = new Queue<Waiter>();
+    for (const waiter of this.waiting.get(name) ?? []) {
+      if (waiter.actor === actor) waiter.goOn(actor);
+      else others.push(waiter);
+    }
+    if (others.length > 0) this.waiting.set(name, others);
+    else this.waiting.delete(name);
+  }
+
   ran(actor: Actor): void {
     for (const meter of actor.agent.meters) {
       if (!isLimited(meter) || !meter.live.delete(actor)) continue;
@@ -107,7 +118,8 @@ export class MemoryGate implements MemoryQuotas {
     const bytes = own.actorBytes || FIRST_ACTOR_BYTES;
     for (const meter of meters) {
       if (!isLimited(meter)) continue;
-      if (this.full.has(meter) || !this.makeSpace(meter, actor, bytes)) {
+      const isBehind = this.full.has(meter) && !this.mustAdmit(meter, actor);
+      if (isBehind || !this.makeSpace(meter, actor, bytes)) {
         this.full.add(meter);
         return false;
       }
@@ -118,16 +130,19 @@ export class MemoryGate implements MemoryQuotas {
     return true;
   }
 
-  private makeSpace(meter: Meter<Actor>, { agent }: Actor, bytes: number): boolean {
+  private makeSpace(meter: Meter<Actor>, actor: Actor, bytes: number): boolean {
     const reserved = this.reservedBytes.get(meter) ?? 0;
     const bytesMax = meter.grant.memoryBytes - reserved - bytes;
     if (meter.memoryBytes <= bytesMax) return true;
     meter.memoryShortages++;
     this.free(meter, bytesMax);
-    if (meter.memoryBytes <= bytesMax) return true;
-    if (reserved > 0) return false;
-    // The actor does not fit, but must get memory if no unload could ever make space. Ephemeral actors are never unloaded, so a durable
-    // actor is admitted if only ephemeral ones are live. An ephemeral actor is admitted only if no actor is live.
+    return meter.memoryBytes <= bytesMax || this.mustAdmit(meter, actor);
+  }
+
+  /** Whether no unload could ever make space for the actor, which then gets memory although it does not fit. */
+  private mustAdmit(meter: Meter<Actor>, { agent }: Actor): boolean {
+    if (this.reservedBytes.has(meter)) return false;
+    // Ephemeral actors are never unloaded, so a durable actor is admitted if only ephemeral ones are live. An ephemeral actor is admitted only if no actor is live.
     if (agent.isEphemeral) return meter.live.size === 0;
     return meter.live.values().every((live) => live.agent.isEphemeral);
   }

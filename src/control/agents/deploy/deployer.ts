@@ -12,6 +12,7 @@ import {
   memoryKeyOf,
   neededFeatures,
   newestRevision,
+  requireListedSockets,
   wayBetween,
 } from "../../../actors/agent/index.ts";
 import { invariant } from "../../../base/assert.ts";
@@ -50,7 +51,7 @@ import type { NamespaceRegistry } from "../../namespaces/namespace-registry.ts";
 import type { Rollouts } from "../rollouts/rollouts.ts";
 import { requirePassed } from "./shadow-replay-gate.ts";
 import { Succession } from "./succession.ts";
-import { VECTORS_FEATURE } from "../../../actors/wasm/index.ts";
+import { DESTROY_FEATURE, VECTORS_FEATURE } from "../../../actors/wasm/index.ts";
 
 export interface DeployerPorts {
   readonly registry: AgentRegistry;
@@ -216,12 +217,12 @@ export class Deployer {
       sourceWithDefault: hasDefault ? (stable.sourceSha256 ?? "") : undefined,
     });
     if (outcome.kind === "refused") throw buildRefusal(request, limits, outcome);
-    if (
-      outcome.kind === "built" &&
-      outcome.built.code.features?.includes(VECTORS_FEATURE) === true
-    ) {
+    const features = outcome.kind === "built" ? outcome.built.code.features : undefined;
+    if (features?.includes(VECTORS_FEATURE) === true)
       this.ports.controller.require(before, "vectors", "An agent that searches vectors");
-    }
+    if (features?.includes(DESTROY_FEATURE) === true)
+      this.ports.controller.require(before, "actorEnds", "An agent that calls destroy");
+    if (outcome.kind === "built") requireListedSockets(manifest, outcome.built.code.guestKind);
     return outcome;
   }
 

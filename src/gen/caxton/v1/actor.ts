@@ -113,6 +113,56 @@ export function actorStatusToNumber(object: ActorStatus): number {
   }
 }
 
+export const ActorOrder = {
+  UNSPECIFIED: "ACTOR_ORDER_UNSPECIFIED",
+  /** NEWEST - The actor that was active last comes first. */
+  NEWEST: "ACTOR_ORDER_NEWEST",
+  /** OLDEST - The actor that has been idle for the longest time comes first. */
+  OLDEST: "ACTOR_ORDER_OLDEST",
+  UNRECOGNIZED: "UNRECOGNIZED",
+} as const;
+
+export type ActorOrder = typeof ActorOrder[keyof typeof ActorOrder];
+
+export namespace ActorOrder {
+  export type UNSPECIFIED = typeof ActorOrder.UNSPECIFIED;
+  export type NEWEST = typeof ActorOrder.NEWEST;
+  export type OLDEST = typeof ActorOrder.OLDEST;
+  export type UNRECOGNIZED = typeof ActorOrder.UNRECOGNIZED;
+}
+
+export function actorOrderFromJSON(object: any): ActorOrder {
+  switch (object) {
+    case 0:
+    case "ACTOR_ORDER_UNSPECIFIED":
+      return ActorOrder.UNSPECIFIED;
+    case 1:
+    case "ACTOR_ORDER_NEWEST":
+      return ActorOrder.NEWEST;
+    case 2:
+    case "ACTOR_ORDER_OLDEST":
+      return ActorOrder.OLDEST;
+    case -1:
+    case "UNRECOGNIZED":
+    default:
+      return ActorOrder.UNRECOGNIZED;
+  }
+}
+
+export function actorOrderToNumber(object: ActorOrder): number {
+  switch (object) {
+    case ActorOrder.UNSPECIFIED:
+      return 0;
+    case ActorOrder.NEWEST:
+      return 1;
+    case ActorOrder.OLDEST:
+      return 2;
+    case ActorOrder.UNRECOGNIZED:
+    default:
+      return -1;
+  }
+}
+
 export const WaitKind = {
   UNSPECIFIED: "WAIT_KIND_UNSPECIFIED",
   /** HANDLER - A handler is open. */
@@ -277,6 +327,8 @@ export interface Actor {
   upgradeWaitsFor: string;
   /** The frame of its newest turn, which tells it from a deleted actor with as many turns. 0 once its image includes this turn. */
   turnFrame: number;
+  /** Time of its newest turn, failed turn or revert. 0 if its node has an earlier release. */
+  lastActiveMs: number;
 }
 
 export interface ListActorsRequest {
@@ -296,7 +348,11 @@ export interface ListActorsRequest {
     | boolean
     | undefined;
   /** In the order of the addresses. Otherwise the partitions follow each other, which is faster for large pages. */
-  sorted?: boolean | undefined;
+  sorted?:
+    | boolean
+    | undefined;
+  /** Sorts by the last activity instead. */
+  order?: ActorOrder | undefined;
 }
 
 export interface ListActorsResponse {
@@ -345,6 +401,28 @@ export interface DeleteActorResponse {
   /** Time by which its bytes are gone from the storage, if the server keeps running. */
   erasedByMs: number;
   /** The same for the archive. 0 if the server has none. */
+  archiveErasedByMs: number;
+}
+
+export interface DeleteActorsRequest {
+  namespace: string;
+  agent: string;
+  /** Must not be empty. */
+  keyPrefix: string;
+  /** Only lists the actors. */
+  dryRun: boolean;
+  /** 0 means 100; at most 1,000. */
+  pageSize: number;
+  pageToken: string;
+}
+
+export interface DeleteActorsResponse {
+  /** The actors that this call has deleted, or would delete. */
+  addresses: string[];
+  /** Empty at the end. */
+  nextPageToken: string;
+  /** As in DeleteActorResponse. 0 in a dry run. */
+  erasedByMs: number;
   archiveErasedByMs: number;
 }
 
@@ -459,6 +537,7 @@ function createBaseActor(): Actor {
     restorableUntilMs: 0,
     upgradeWaitsFor: "",
     turnFrame: 0,
+    lastActiveMs: 0,
   };
 }
 
@@ -520,6 +599,9 @@ export const Actor: MessageFns<Actor> = {
     }
     if (message.turnFrame !== 0) {
       writer.uint32(152).int64(message.turnFrame);
+    }
+    if (message.lastActiveMs !== 0) {
+      writer.uint32(160).int64(message.lastActiveMs);
     }
     return writer;
   },
@@ -689,6 +771,14 @@ export const Actor: MessageFns<Actor> = {
             message.turnFrame = longToNumber(reader.int64());
             continue;
           }
+          case 20: {
+            if (tag !== 160) {
+              break;
+            }
+
+            message.lastActiveMs = longToNumber(reader.int64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -725,6 +815,7 @@ export const Actor: MessageFns<Actor> = {
     message.restorableUntilMs = object.restorableUntilMs ?? 0;
     message.upgradeWaitsFor = object.upgradeWaitsFor ?? "";
     message.turnFrame = object.turnFrame ?? 0;
+    message.lastActiveMs = object.lastActiveMs ?? 0;
     return message;
   },
 };
@@ -739,6 +830,7 @@ function createBaseListActorsRequest(): ListActorsRequest {
     keyPrefix: undefined,
     upgradeFailed: undefined,
     sorted: undefined,
+    order: undefined,
   };
 }
 
@@ -767,6 +859,9 @@ export const ListActorsRequest: MessageFns<ListActorsRequest> = {
     }
     if (message.sorted !== undefined) {
       writer.uint32(64).bool(message.sorted);
+    }
+    if (message.order !== undefined) {
+      writer.uint32(72).int32(actorOrderToNumber(message.order));
     }
     return writer;
   },
@@ -848,6 +943,14 @@ export const ListActorsRequest: MessageFns<ListActorsRequest> = {
             message.sorted = reader.bool();
             continue;
           }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.order = actorOrderFromJSON(reader.int32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -873,6 +976,7 @@ export const ListActorsRequest: MessageFns<ListActorsRequest> = {
     message.keyPrefix = object.keyPrefix ?? undefined;
     message.upgradeFailed = object.upgradeFailed ?? undefined;
     message.sorted = object.sorted ?? undefined;
+    message.order = object.order ?? undefined;
     return message;
   },
 };
@@ -1395,6 +1499,212 @@ export const DeleteActorResponse: MessageFns<DeleteActorResponse> = {
   fromPartial(object: DeepPartial<DeleteActorResponse>): DeleteActorResponse {
     const message = createBaseDeleteActorResponse();
     message.existed = object.existed ?? false;
+    message.erasedByMs = object.erasedByMs ?? 0;
+    message.archiveErasedByMs = object.archiveErasedByMs ?? 0;
+    return message;
+  },
+};
+
+function createBaseDeleteActorsRequest(): DeleteActorsRequest {
+  return { namespace: "", agent: "", keyPrefix: "", dryRun: false, pageSize: 0, pageToken: "" };
+}
+
+export const DeleteActorsRequest: MessageFns<DeleteActorsRequest> = {
+  encode(message: DeleteActorsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.agent !== "") {
+      writer.uint32(18).string(message.agent);
+    }
+    if (message.keyPrefix !== "") {
+      writer.uint32(26).string(message.keyPrefix);
+    }
+    if (message.dryRun !== false) {
+      writer.uint32(32).bool(message.dryRun);
+    }
+    if (message.pageSize !== 0) {
+      writer.uint32(40).uint32(message.pageSize);
+    }
+    if (message.pageToken !== "") {
+      writer.uint32(50).string(message.pageToken);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DeleteActorsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDeleteActorsRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.agent = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.keyPrefix = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.dryRun = reader.bool();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.pageSize = reader.uint32();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.pageToken = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<DeleteActorsRequest>): DeleteActorsRequest {
+    return DeleteActorsRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DeleteActorsRequest>): DeleteActorsRequest {
+    const message = createBaseDeleteActorsRequest();
+    message.namespace = object.namespace ?? "";
+    message.agent = object.agent ?? "";
+    message.keyPrefix = object.keyPrefix ?? "";
+    message.dryRun = object.dryRun ?? false;
+    message.pageSize = object.pageSize ?? 0;
+    message.pageToken = object.pageToken ?? "";
+    return message;
+  },
+};
+
+function createBaseDeleteActorsResponse(): DeleteActorsResponse {
+  return { addresses: [], nextPageToken: "", erasedByMs: 0, archiveErasedByMs: 0 };
+}
+
+export const DeleteActorsResponse: MessageFns<DeleteActorsResponse> = {
+  encode(message: DeleteActorsResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.addresses) {
+      writer.uint32(10).string(v!);
+    }
+    if (message.nextPageToken !== "") {
+      writer.uint32(18).string(message.nextPageToken);
+    }
+    if (message.erasedByMs !== 0) {
+      writer.uint32(24).int64(message.erasedByMs);
+    }
+    if (message.archiveErasedByMs !== 0) {
+      writer.uint32(32).int64(message.archiveErasedByMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DeleteActorsResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDeleteActorsResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.addresses.push(reader.string());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.nextPageToken = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.erasedByMs = longToNumber(reader.int64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.archiveErasedByMs = longToNumber(reader.int64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<DeleteActorsResponse>): DeleteActorsResponse {
+    return DeleteActorsResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DeleteActorsResponse>): DeleteActorsResponse {
+    const message = createBaseDeleteActorsResponse();
+    message.addresses = object.addresses?.map((e) => e) || [];
+    message.nextPageToken = object.nextPageToken ?? "";
     message.erasedByMs = object.erasedByMs ?? 0;
     message.archiveErasedByMs = object.archiveErasedByMs ?? 0;
     return message;
@@ -2248,6 +2558,17 @@ export const ActorServiceService = {
     responseSerialize: (value: DeleteActorResponse): Buffer => Buffer.from(DeleteActorResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): DeleteActorResponse => DeleteActorResponse.decode(value),
   },
+  /** Deletes a page of the actors whose keys begin with a prefix, each like DeleteActor. Repeat it with `next_page_token` until that is empty. */
+  deleteActors: {
+    path: "/caxton.v1.ActorService/DeleteActors" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: DeleteActorsRequest): Buffer => Buffer.from(DeleteActorsRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): DeleteActorsRequest => DeleteActorsRequest.decode(value),
+    responseSerialize: (value: DeleteActorsResponse): Buffer =>
+      Buffer.from(DeleteActorsResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): DeleteActorsResponse => DeleteActorsResponse.decode(value),
+  },
   /** Drops the actor's memory. Keeps its key-value state and mailbox. */
   resetActor: {
     path: "/caxton.v1.ActorService/ResetActor" as const,
@@ -2287,6 +2608,8 @@ export interface ActorServiceServer extends UntypedServiceImplementation {
   releaseActor: handleUnaryCall<ReleaseActorRequest, ReleaseActorResponse>;
   /** Deletes the actor with its state, messages and history. A later message creates a new one. A repeated call succeeds. */
   deleteActor: handleUnaryCall<DeleteActorRequest, DeleteActorResponse>;
+  /** Deletes a page of the actors whose keys begin with a prefix, each like DeleteActor. Repeat it with `next_page_token` until that is empty. */
+  deleteActors: handleUnaryCall<DeleteActorsRequest, DeleteActorsResponse>;
   /** Drops the actor's memory. Keeps its key-value state and mailbox. */
   resetActor: handleUnaryCall<ResetActorRequest, ResetActorResponse>;
   /** Gives the actor the memory, the key-value state and the timers of an earlier point. The revert counts as a turn. */
@@ -2357,6 +2680,22 @@ export interface ActorServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: DeleteActorResponse) => void,
+  ): ClientUnaryCall;
+  /** Deletes a page of the actors whose keys begin with a prefix, each like DeleteActor. Repeat it with `next_page_token` until that is empty. */
+  deleteActors(
+    request: DeleteActorsRequest,
+    callback: (error: ServiceError | null, response: DeleteActorsResponse) => void,
+  ): ClientUnaryCall;
+  deleteActors(
+    request: DeleteActorsRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: DeleteActorsResponse) => void,
+  ): ClientUnaryCall;
+  deleteActors(
+    request: DeleteActorsRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: DeleteActorsResponse) => void,
   ): ClientUnaryCall;
   /** Drops the actor's memory. Keeps its key-value state and mailbox. */
   resetActor(

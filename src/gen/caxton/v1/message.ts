@@ -100,6 +100,8 @@ export const TraceEffectKind = {
   EVENT: "TRACE_EFFECT_KIND_EVENT",
   TIMER_SET: "TRACE_EFFECT_KIND_TIMER_SET",
   TIMER_CANCEL: "TRACE_EFFECT_KIND_TIMER_CANCEL",
+  /** DESTROY - The actor has destroyed itself. */
+  DESTROY: "TRACE_EFFECT_KIND_DESTROY",
   UNRECOGNIZED: "UNRECOGNIZED",
 } as const;
 
@@ -115,6 +117,7 @@ export namespace TraceEffectKind {
   export type EVENT = typeof TraceEffectKind.EVENT;
   export type TIMER_SET = typeof TraceEffectKind.TIMER_SET;
   export type TIMER_CANCEL = typeof TraceEffectKind.TIMER_CANCEL;
+  export type DESTROY = typeof TraceEffectKind.DESTROY;
   export type UNRECOGNIZED = typeof TraceEffectKind.UNRECOGNIZED;
 }
 
@@ -147,6 +150,9 @@ export function traceEffectKindFromJSON(object: any): TraceEffectKind {
     case 8:
     case "TRACE_EFFECT_KIND_TIMER_CANCEL":
       return TraceEffectKind.TIMER_CANCEL;
+    case 9:
+    case "TRACE_EFFECT_KIND_DESTROY":
+      return TraceEffectKind.DESTROY;
     case -1:
     case "UNRECOGNIZED":
     default:
@@ -174,6 +180,8 @@ export function traceEffectKindToNumber(object: TraceEffectKind): number {
       return 7;
     case TraceEffectKind.TIMER_CANCEL:
       return 8;
+    case TraceEffectKind.DESTROY:
+      return 9;
     case TraceEffectKind.UNRECOGNIZED:
     default:
       return -1;

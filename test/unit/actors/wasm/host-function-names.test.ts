@@ -8,6 +8,7 @@ const STORED_ORDER = [
   ...["encode", "decode", "fail", "serve", "parseUrl", "changeUrl", "digest", "compare"],
   ...["ownHandler", "actFor", "endHandler", "eventPath", "write"],
   ...["carried", "promiseState", "promiseResult", "evaluate", "collectGarbage", "nearest"],
+  ...["destroy"],
 ];
 
 test("host functions keep the numbers that stored programs call them by", () => {

@@ -18,10 +18,10 @@ function gateFor(actorsMax: number, isEphemeral = false) {
   };
   const gate = new MemoryGate((actor) => setLive(actor, 0));
   const load = (actor: Actor) => setLive(actor, ACTOR_BYTES);
-  const wake = (address: string) => {
+  const wake = (address: string, of = agent) => {
     const actor = {
       address,
-      agent,
+      agent: of,
       phase: READY,
       unwritten: 0,
       countedBytes: 0,
@@ -34,7 +34,14 @@ function gateFor(actorsMax: number, isEphemeral = false) {
     actor.phase = IDLE;
     gate.ran(actor);
   };
-  return { gate, meter, wake, rest, live: () => [...meter.live].map(({ address }) => address) };
+  return {
+    gate,
+    meter,
+    agent,
+    wake,
+    rest,
+    live: () => [...meter.live].map(({ address }) => address),
+  };
 }
 
 test("the idle actor that ran first is unloaded for another one", () => {
@@ -76,3 +83,22 @@ test.each([false, true])(
     expect(live()).toEqual(["a"]);
   },
 );
+
+test("an ephemeral actor that can never get memory does not hold up a durable one", () => {
+  const { agent, wake, live } = gateFor(1, true);
+  wake("a");
+  wake("b");
+  wake("c", { ...agent, name: "shop/durable", isEphemeral: false });
+  expect(live()).toEqual(["a", "c"]);
+});
+
+test("a waiting actor that gets its memory from a dry run runs, and does not block those ahead of it", () => {
+  const { gate, wake, rest, live } = gateFor(1);
+  const [a, , c] = [wake("a"), wake("b"), wake("c")];
+  gate.withdraw(c);
+  expect(live()).toEqual(["a", "c"]);
+  for (const actor of [a, c]) rest(actor);
+  gate.step();
+  gate.step();
+  expect(live()).toEqual(["b"]);
+});

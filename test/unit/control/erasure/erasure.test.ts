@@ -9,8 +9,8 @@ import {
   type ErasureRoundsPorts,
 } from "../../../../src/control/erasure/erasure-rounds.ts";
 import {
-  beginTombstone,
-  completeTombstone,
+  beginTombstones,
+  completeTombstones,
 } from "../../../../src/control/erasure/tombstoned-deletion.ts";
 import { NO_ROUND, PROGRESS, readProgress } from "../../../../src/actors/log/erasure-progress.ts";
 import {
@@ -240,15 +240,15 @@ test.each([
   } as unknown as Storage["log"];
   const tombstones = new TombstoneStore({ records: recordsInMemory() });
   const ports = { log, tombstones, nowMs: () => driver.nowMs };
-  const pending = await beginTombstone(ports, tombstoneIdOf(actor), [0]);
+  const pending = await beginTombstones(ports, [tombstoneIdOf(actor)], [0]);
   driver.ask(actor, "1");
   driver.checkpoint();
-  expect(await completeTombstone(ports, tombstoneIdOf(actor), pending)).toBe(!isTrimmed);
+  expect(await completeTombstones(ports, [tombstoneIdOf(actor)], pending)).toBe(!isTrimmed);
   // A repeat that does not reach the log changes nothing.
-  await completeTombstone(
+  await completeTombstones(
     ports,
-    tombstoneIdOf(actor),
-    await beginTombstone(ports, tombstoneIdOf(actor), [0]),
+    [tombstoneIdOf(actor)],
+    await beginTombstones(ports, [tombstoneIdOf(actor)], [0]),
   );
   expect((await tombstones.read()).of(actor)).toEqual(expected);
 });
@@ -262,4 +262,18 @@ test("a tombstone without positions erases nothing, and waits for the deletion t
   expect((await tombstones.read()).tombstones.size).toBe(1);
   expect((await readProgress(storage)).round).toBe(0);
   expect(existsSync(copy)).toBe(true);
+});
+
+test("a deletion by prefix is refused while too many deletions wait for their erasure", async () => {
+  const ports = {
+    storage: {},
+    nowMs: () => 0,
+    clusterVersion: () => 9,
+    actors: { list: () => Promise.resolve({ items: [{ address: "default/notes/a" }] }) },
+    tombstones: { read: () => Promise.resolve({ tombstones: { size: 1_000_000 } }) },
+  } as unknown as ErasurePorts;
+  const deletion = { namespace: "default", agent: "notes", keyPrefix: "a", isDryRun: false };
+  await expect(new Erasure(ports).deleteActors(deletion, { pageSize: 1 })).rejects.toMatchObject({
+    code: "TOO_MANY_DELETIONS",
+  });
 });

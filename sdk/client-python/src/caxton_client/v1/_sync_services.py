@@ -46,6 +46,7 @@ class ActorService:
         self.get_actor = Method(connection, "/caxton.v1.ActorService/GetActor", actor_pb2.GetActorRequest, actor_pb2.GetActorResponse)
         self.release_actor = Method(connection, "/caxton.v1.ActorService/ReleaseActor", actor_pb2.ReleaseActorRequest, actor_pb2.ReleaseActorResponse)
         self.delete_actor = Method(connection, "/caxton.v1.ActorService/DeleteActor", actor_pb2.DeleteActorRequest, actor_pb2.DeleteActorResponse)
+        self.delete_actors = Method(connection, "/caxton.v1.ActorService/DeleteActors", actor_pb2.DeleteActorsRequest, actor_pb2.DeleteActorsResponse)
         self.reset_actor = Method(connection, "/caxton.v1.ActorService/ResetActor", actor_pb2.ResetActorRequest, actor_pb2.ResetActorResponse)
         self.revert_actor = Method(connection, "/caxton.v1.ActorService/RevertActor", actor_pb2.RevertActorRequest, actor_pb2.RevertActorResponse)
         self.fork_actor = Method(connection, "/caxton.v1.ActorService/ForkActor", actor_pb2.ForkActorRequest, actor_pb2.ForkActorResponse)

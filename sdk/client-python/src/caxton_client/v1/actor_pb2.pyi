@@ -18,6 +18,12 @@ class ActorStatus(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     ACTOR_STATUS_HELD: _ClassVar[ActorStatus]
     ACTOR_STATUS_RECOVERING: _ClassVar[ActorStatus]
 
+class ActorOrder(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    ACTOR_ORDER_UNSPECIFIED: _ClassVar[ActorOrder]
+    ACTOR_ORDER_NEWEST: _ClassVar[ActorOrder]
+    ACTOR_ORDER_OLDEST: _ClassVar[ActorOrder]
+
 class WaitKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
     WAIT_KIND_UNSPECIFIED: _ClassVar[WaitKind]
@@ -42,6 +48,9 @@ ACTOR_STATUS_BACKOFF: ActorStatus
 ACTOR_STATUS_QUARANTINED: ActorStatus
 ACTOR_STATUS_HELD: ActorStatus
 ACTOR_STATUS_RECOVERING: ActorStatus
+ACTOR_ORDER_UNSPECIFIED: ActorOrder
+ACTOR_ORDER_NEWEST: ActorOrder
+ACTOR_ORDER_OLDEST: ActorOrder
 WAIT_KIND_UNSPECIFIED: WaitKind
 WAIT_KIND_HANDLER: WaitKind
 WAIT_KIND_REPLY: WaitKind
@@ -55,7 +64,7 @@ LASTING_EFFECT_KIND_EVENT: LastingEffectKind
 LASTING_EFFECT_KIND_HTTP: LastingEffectKind
 
 class Actor(_message.Message):
-    __slots__ = ("address", "partition", "status", "reason", "turns", "mailbox_messages", "state_keys", "state_bytes", "timers", "attempts", "restarts", "memory_bytes", "frame", "version", "pinned", "upgrade_failure", "restorable_until_ms", "upgrade_waits_for", "turn_frame")
+    __slots__ = ("address", "partition", "status", "reason", "turns", "mailbox_messages", "state_keys", "state_bytes", "timers", "attempts", "restarts", "memory_bytes", "frame", "version", "pinned", "upgrade_failure", "restorable_until_ms", "upgrade_waits_for", "turn_frame", "last_active_ms")
     ADDRESS_FIELD_NUMBER: _ClassVar[int]
     PARTITION_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
@@ -75,6 +84,7 @@ class Actor(_message.Message):
     RESTORABLE_UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
     UPGRADE_WAITS_FOR_FIELD_NUMBER: _ClassVar[int]
     TURN_FRAME_FIELD_NUMBER: _ClassVar[int]
+    LAST_ACTIVE_MS_FIELD_NUMBER: _ClassVar[int]
     address: str
     partition: int
     status: ActorStatus
@@ -94,10 +104,11 @@ class Actor(_message.Message):
     restorable_until_ms: int
     upgrade_waits_for: str
     turn_frame: int
-    def __init__(self, address: _Optional[str] = ..., partition: _Optional[int] = ..., status: _Optional[_Union[ActorStatus, str]] = ..., reason: _Optional[str] = ..., turns: _Optional[int] = ..., mailbox_messages: _Optional[int] = ..., state_keys: _Optional[int] = ..., state_bytes: _Optional[int] = ..., timers: _Optional[int] = ..., attempts: _Optional[int] = ..., restarts: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., frame: _Optional[int] = ..., version: _Optional[str] = ..., pinned: bool = ..., upgrade_failure: _Optional[str] = ..., restorable_until_ms: _Optional[int] = ..., upgrade_waits_for: _Optional[str] = ..., turn_frame: _Optional[int] = ...) -> None: ...
+    last_active_ms: int
+    def __init__(self, address: _Optional[str] = ..., partition: _Optional[int] = ..., status: _Optional[_Union[ActorStatus, str]] = ..., reason: _Optional[str] = ..., turns: _Optional[int] = ..., mailbox_messages: _Optional[int] = ..., state_keys: _Optional[int] = ..., state_bytes: _Optional[int] = ..., timers: _Optional[int] = ..., attempts: _Optional[int] = ..., restarts: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., frame: _Optional[int] = ..., version: _Optional[str] = ..., pinned: bool = ..., upgrade_failure: _Optional[str] = ..., restorable_until_ms: _Optional[int] = ..., upgrade_waits_for: _Optional[str] = ..., turn_frame: _Optional[int] = ..., last_active_ms: _Optional[int] = ...) -> None: ...
 
 class ListActorsRequest(_message.Message):
-    __slots__ = ("namespace", "agent", "status", "page_size", "page_token", "key_prefix", "upgrade_failed", "sorted")
+    __slots__ = ("namespace", "agent", "status", "page_size", "page_token", "key_prefix", "upgrade_failed", "sorted", "order")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     AGENT_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
@@ -106,6 +117,7 @@ class ListActorsRequest(_message.Message):
     KEY_PREFIX_FIELD_NUMBER: _ClassVar[int]
     UPGRADE_FAILED_FIELD_NUMBER: _ClassVar[int]
     SORTED_FIELD_NUMBER: _ClassVar[int]
+    ORDER_FIELD_NUMBER: _ClassVar[int]
     namespace: str
     agent: str
     status: ActorStatus
@@ -114,7 +126,8 @@ class ListActorsRequest(_message.Message):
     key_prefix: str
     upgrade_failed: bool
     sorted: bool
-    def __init__(self, namespace: _Optional[str] = ..., agent: _Optional[str] = ..., status: _Optional[_Union[ActorStatus, str]] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., key_prefix: _Optional[str] = ..., upgrade_failed: bool = ..., sorted: bool = ...) -> None: ...
+    order: ActorOrder
+    def __init__(self, namespace: _Optional[str] = ..., agent: _Optional[str] = ..., status: _Optional[_Union[ActorStatus, str]] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., key_prefix: _Optional[str] = ..., upgrade_failed: bool = ..., sorted: bool = ..., order: _Optional[_Union[ActorOrder, str]] = ...) -> None: ...
 
 class ListActorsResponse(_message.Message):
     __slots__ = ("actors", "next_page_token")
@@ -177,6 +190,34 @@ class DeleteActorResponse(_message.Message):
     erased_by_ms: int
     archive_erased_by_ms: int
     def __init__(self, existed: bool = ..., erased_by_ms: _Optional[int] = ..., archive_erased_by_ms: _Optional[int] = ...) -> None: ...
+
+class DeleteActorsRequest(_message.Message):
+    __slots__ = ("namespace", "agent", "key_prefix", "dry_run", "page_size", "page_token")
+    NAMESPACE_FIELD_NUMBER: _ClassVar[int]
+    AGENT_FIELD_NUMBER: _ClassVar[int]
+    KEY_PREFIX_FIELD_NUMBER: _ClassVar[int]
+    DRY_RUN_FIELD_NUMBER: _ClassVar[int]
+    PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    namespace: str
+    agent: str
+    key_prefix: str
+    dry_run: bool
+    page_size: int
+    page_token: str
+    def __init__(self, namespace: _Optional[str] = ..., agent: _Optional[str] = ..., key_prefix: _Optional[str] = ..., dry_run: bool = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
+
+class DeleteActorsResponse(_message.Message):
+    __slots__ = ("addresses", "next_page_token", "erased_by_ms", "archive_erased_by_ms")
+    ADDRESSES_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    ERASED_BY_MS_FIELD_NUMBER: _ClassVar[int]
+    ARCHIVE_ERASED_BY_MS_FIELD_NUMBER: _ClassVar[int]
+    addresses: _containers.RepeatedScalarFieldContainer[str]
+    next_page_token: str
+    erased_by_ms: int
+    archive_erased_by_ms: int
+    def __init__(self, addresses: _Optional[_Iterable[str]] = ..., next_page_token: _Optional[str] = ..., erased_by_ms: _Optional[int] = ..., archive_erased_by_ms: _Optional[int] = ...) -> None: ...
 
 class ResetActorRequest(_message.Message):
     __slots__ = ("address",)

@@ -27,6 +27,7 @@ class TraceEffectKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     TRACE_EFFECT_KIND_EVENT: _ClassVar[TraceEffectKind]
     TRACE_EFFECT_KIND_TIMER_SET: _ClassVar[TraceEffectKind]
     TRACE_EFFECT_KIND_TIMER_CANCEL: _ClassVar[TraceEffectKind]
+    TRACE_EFFECT_KIND_DESTROY: _ClassVar[TraceEffectKind]
 TRACE_EVENT_KIND_UNSPECIFIED: TraceEventKind
 TRACE_EVENT_KIND_ARRIVED: TraceEventKind
 TRACE_EVENT_KIND_HANDLED: TraceEventKind
@@ -41,6 +42,7 @@ TRACE_EFFECT_KIND_STATE_DELETE: TraceEffectKind
 TRACE_EFFECT_KIND_EVENT: TraceEffectKind
 TRACE_EFFECT_KIND_TIMER_SET: TraceEffectKind
 TRACE_EFFECT_KIND_TIMER_CANCEL: TraceEffectKind
+TRACE_EFFECT_KIND_DESTROY: TraceEffectKind
 
 class Message(_message.Message):
     __slots__ = ("id", "sender", "receiver", "performative", "content_type", "content", "conversation_id", "reply_with", "in_reply_to", "reply_by_ms", "ontology", "language", "protocol", "headers")

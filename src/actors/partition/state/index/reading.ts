@@ -14,7 +14,10 @@ export type BlobReading<T> = Generator<BlobPart, T, Buffer | undefined>;
 export class Unreadable extends CaxtonError {
   constructor({ sha256, offset, length }: BlobPart) {
     const place = `${length} bytes at ${offset} of blob ${sha256}`;
-    super("ACTOR_UNREADABLE", `Data of sleeping actors is missing or damaged: ${place}.`);
+    super(
+      "ACTOR_UNREADABLE",
+      `Stored data of sleeping actors or of long mailboxes is missing or damaged: ${place}.`,
+    );
   }
 }
 

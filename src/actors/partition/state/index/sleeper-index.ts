@@ -68,6 +68,25 @@ export class SleeperIndex {
     return { entries, next: taken.length < keysMax ? undefined : `${taken.at(-1)!.key}\0` };
   }
 
+  /** Returns the entries at the end of the range, in ascending order. `next` is the key before which the preceding page ends. */
+  lastPage(range: Required<Pick<KeyRange, "from" | "to">>): BlobReading<IndexPage> {
+    return this.#current(() => this.#lastPage(range));
+  }
+
+  *#lastPage({ from, to }: Required<Pick<KeyRange, "from" | "to">>): BlobReading<IndexPage> {
+    // Begins so late that the page has at most one block of each run.
+    let start = from;
+    for (const run of this.runs) {
+      const part = run.findLast(({ firstKey }) => firstKey < to);
+      if (part === undefined || part.lastKey < from) continue;
+      const { blocks } = yield* this.cache.footer(part);
+      const { firstKey } = blocks.findLast((block) => block.firstKey < to)!;
+      if (firstKey > start) start = firstKey;
+    }
+    const { entries } = yield* this.#page({ from: start, to }, Infinity);
+    return { entries, next: start === from ? undefined : start };
+  }
+
   /** Repeats a reading until the runs have not changed during it. Replaced parts may be deleted, which would look like damage. */
   *#current<T>(read: () => BlobReading<T>): BlobReading<T> {
     for (;;) {

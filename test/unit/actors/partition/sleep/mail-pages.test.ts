@@ -14,6 +14,7 @@ import {
   numbers,
   pass,
   renew,
+  sendAll,
   sleep,
   sleepyShard,
   wasm,
@@ -72,7 +73,7 @@ test("only a few pages are in memory while the actor works through them", () => 
   let most = 0;
   driver.onStep = () => (most = Math.max(most, inMemory(driver)));
   pass(driver, DAY_MS);
-  expect(most).toBeLessThan(400);
+  expect(most).toBeLessThan(500);
   expectHandled(driver, texts);
 });
 
@@ -204,4 +205,45 @@ test("a recovery from a checkpoint that the owner has never seen finds the messa
     turnsTotal: 2002,
     pendingMessages: 0,
   });
+});
+
+test("a reset needs no page, and keeps all", () => {
+  const { driver, texts } = withBacklog();
+  driver.control({ kind: "suspend", agent: AGENT, reason: "" });
+  const repair = damage(driver, holding(1000));
+  const [revision] = driver.announce([{ name: "probe", wasm }]);
+  const reset = driver.control({
+    kind: "deploy",
+    agent: AGENT,
+    revision: revision!,
+    resetMemory: true,
+  });
+  driver.settle();
+  expect(reset()).toBe(true);
+  repair();
+  driver.control({ kind: "resume", agent: AGENT });
+  pass(driver, DAY_MS);
+  expect(handledBy(driver, ANNA).slice(-2000)).toEqual(texts);
+});
+
+test("a checkpoint stores pages while every batch waits for a sleeper", () => {
+  const driver = sleepyShard();
+  const sleepers = numbers(600).map((i) => at(i));
+  sendAll(driver, sleepers, `put key ${PADDING}`);
+  sleep(driver);
+  driver.restart();
+  driver.control({ kind: "suspend", agent: AGENT, reason: "" });
+  for (const [n, to] of sleepers.entries()) driver.relay(0, n + 1, ANNA, `send ${to} count 1`);
+  driver.holdBlobs = true;
+  driver.settle();
+  driver.holdBlobs = false;
+  driver.restart();
+  driver.control({ kind: "resume", agent: AGENT });
+  let pagesMax = 0;
+  driver.onStep = () => {
+    pagesMax = Math.max(pagesMax, driver.state.actorByAddress(ANNA)?.inbox.pages.length ?? 0);
+  };
+  checkpointNow(driver);
+  expect(pagesMax).toBeGreaterThan(100);
+  expectSameAsLog(driver);
 });

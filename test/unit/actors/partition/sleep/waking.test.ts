@@ -1,9 +1,10 @@
 /** Actors fall asleep and wake, on a real shard with real WebAssembly. */
 import { wakesIn } from "../../../../../src/storage/frame-entries.ts";
 import { expect, test } from "vitest";
-import type { ActorInfo } from "../../../../../src/actors/contract/actors.ts";
+import { activityKeyOf, type ActorInfo } from "../../../../../src/actors/contract/actors.ts";
 import type { ActorsQuery } from "../../../../../src/actors/partition/actor-views.ts";
 import { CLUSTER_VERSION } from "../../../../../src/base/cluster-version.ts";
+import { SeededRandom } from "../../../../../src/base/random.ts";
 import { ShardDriver } from "../../../../support/shard-driver.ts";
 import { applyFrame, wakeAll } from "../../../../support/sleepers.ts";
 import {
@@ -399,3 +400,44 @@ test("a node that is short of memory puts actors to sleep although they have not
   // The quarantined actor can't sleep, so the next ones come after 2, 4, 8 and 16 seconds.
   expect(checkpointsIn(30)).toBe(4);
 });
+
+test.for(["newest", "oldest"] as const)(
+  "pages list awake and sleeping actors of several agents by their last activity, the %s first",
+  (order) => {
+    const driver = sleepyShard(["probe", "other"].map((name) => ({ name, wasm })));
+    const [random, activeMs] = [new SeededRandom(3), new Map<string, number>()];
+    for (const round of numbers(24)) {
+      // Many actors have the same time, and many are active again later.
+      const some = numbers(150).map(() =>
+        at(random.below(900), random.chance(0.5) ? AGENT : "default/other"),
+      );
+      sendAll(driver, some, "count 1");
+      for (const address of some) activeMs.set(address, driver.nowMs);
+      if (round % 3 === 0) sleep(driver);
+      driver.nowMs += random.below(3);
+    }
+    const list = (prefix: string): string[] => {
+      const keys: string[] = [];
+      for (let isMore = true; isMore;) {
+        const query = { kind: "actors", partition: 0, status: undefined, max: 97 } as const;
+        const page = driver.query({
+          ...query,
+          prefix,
+          order,
+          after: keys.at(-1) ?? "",
+        }) as ActorInfo[];
+        keys.push(...page.map(activityKeyOf));
+        isMore = page.length === query.max;
+      }
+      return keys;
+    };
+    const awake = driver.state.actors.size;
+    const all = [...activeMs]
+      .map(([address, lastActiveMs]) => activityKeyOf({ address, lastActiveMs }))
+      .sort();
+    if (order === "newest") all.reverse();
+    expect(list("")).toEqual(all);
+    expect(list(at(7))).toEqual(all.filter((key) => key.includes(at(7))));
+    expect(driver.state.actors.size).toBe(awake);
+  },
+);

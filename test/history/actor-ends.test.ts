@@ -1,0 +1,195 @@
+/** Actors expire, destroy themselves and are deleted by prefix, on a real server with sleeping actors. */
+import { readdirSync, readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { type CaxtonClient, connect } from "../../sdk/client-ts/index.ts";
+import { ownerHashOf } from "../../src/actors/partition/state/pack-owners.ts";
+import { runCommand } from "../support/command-line.ts";
+import { type ServerProcess, startServerProcess } from "../support/server.ts";
+import { allAsleep, SLEEPY } from "../support/sleepy-servers.ts";
+import { fixtureModule, manifest, Wire } from "../support/wire.ts";
+
+const POLL = { timeout: 60_000, interval: 100 };
+const SOURCE = `
+const items: string[] = [];
+export async function onMessage(message: any, ctx: any) {
+  const [verb, rest] = message.text.split(" ");
+  if (verb === "add") items.push(rest);
+  if (verb === "timers") for (let i = 0; i < 30; i++) setTimeout(() => items.push(rest), 3_600_000);
+  if (verb === "destroy") ctx.destroy();
+  if (verb === "destroy" && rest) items.push((await ctx.ask(rest, "add asked")).text);
+  return items.join();
+}`;
+let server: ServerProcess;
+let client: CaxtonClient;
+
+async function start(directory?: string): Promise<void> {
+  server = await startServerProcess({ sets: SLEEPY, ...(directory && { directory }) });
+  client = connect({ endpoint: server.endpoint });
+}
+
+async function stop(): Promise<void> {
+  client.close();
+  await server.kill("SIGKILL");
+}
+
+beforeAll(() => start());
+afterAll(async () => {
+  await stop();
+  rmSync(server.directory, { recursive: true, force: true });
+});
+
+async function deploy(
+  name: string,
+  spec = "{}",
+): Promise<(key: string, text: string) => Promise<string>> {
+  const value = { language: "typescript", files: { "index.ts": SOURCE } };
+  await client.deploy({ manifest: manifest(name, spec), source: { $case: "bundle", value } });
+  return async (key, text) => (await client.ask(`default/${name}/${key}`, text)).text;
+}
+
+async function caxton(...args: string[]): Promise<string> {
+  const { stdout, stderr } = await runCommand(args, { CAXTON_ENDPOINT: server.endpoint });
+  return stdout + stderr;
+}
+
+async function keysOf(agent: string, ...more: string[]): Promise<string[]> {
+  const text = await caxton("actor", "list", "--agent", agent, "-o", "name", ...more);
+  return [...text.matchAll(/^default\/\S+?\/(.*)$/gm)].map(([, key]) => key!);
+}
+
+test("an actor destroys itself after its handler, and history and reverts know only its successor", async () => {
+  const ask = await deploy("cart");
+  const address = "default/cart/a";
+  for (const item of ["old-1", "old-2", "old-3"]) await ask("a", `add ${item}`);
+  const replies = [
+    ask("a", "destroy default/cart/b"),
+    ask("a", "add new-1"),
+    ask("a", "add new-2"),
+  ];
+  expect(await Promise.all(replies)).toEqual(["old-1,old-2,old-3,asked", "new-1", "new-1,new-2"]);
+  await stop();
+  await start(server.directory);
+  const history = await caxton("actor", "history", address);
+  expect([history.includes("new-2"), history.includes("old-")]).toEqual([true, false]);
+  expect(await caxton("actor", "inspect", address, "--at", "3")).toContain("POINT_NOT_FOUND");
+  await caxton("actor", "revert", address, "--to", "1", "--yes");
+  expect(await ask("a", "")).toBe("new-1");
+});
+
+test("an actor that has ended can be inspected at a time of its life, until it is erased", async () => {
+  const ask = await deploy("ended");
+  const address = "default/ended/a";
+  await ask("a", "add kept");
+  const id = "the-last-one";
+  await client.ask(address, "add last", { id });
+  await ask("a", "destroy");
+  expect(await keysOf("ended")).toEqual([]);
+  expect(await caxton("actor", "history", address, "--until", id)).toContain("add kept");
+  expect(await caxton("actor", "inspect", address, "--at", id)).toContain('"last"');
+  expect(await caxton("actor", "inspect", address, "--at", "1")).toContain("POINT_NOT_FOUND");
+  expect(await client.actors.deleteActor({ address })).toMatchObject({ existed: false });
+  expect(await caxton("actor", "inspect", address, "--at", id)).toContain("POINT_NOT_FOUND");
+});
+
+test("idle actors expire across a kill, except those with timers", async () => {
+  const ask = await deploy("visit", "{expireAfterIdleMs: 1s}");
+  await ask("timed", "timers late");
+  await Promise.all(Array.from({ length: 50 }, (_, i) => ask(`k${i}`, "add one")));
+  await stop();
+  await start(server.directory);
+  await expect.poll(() => keysOf("visit"), POLL).toEqual(["timed"]);
+  expect(await ask("k1", "add two")).toBe("two");
+});
+
+test("a compiled agent with a WebSocket route can't expire", async () => {
+  const spec = "{expireAfterIdleMs: 1h, http: [{method: GET, path: /room, websocket: true}]}";
+  const source = { $case: "module", value: fixtureModule("echo") } as const;
+  await expect(client.deploy({ manifest: manifest("room", spec), source })).rejects.toMatchObject({
+    code: "INVALID_MANIFEST",
+    findings: [{ at: "spec.expireAfterIdleMs" }],
+  });
+});
+
+test("lists sort by the last activity, across partitions and pages", async () => {
+  const ask = await deploy("seen");
+  const keys = ["m", "c", "x", "a", "q", "b"];
+  const activeMs = async (key: string) =>
+    (await client.actors.getActor({ address: `default/seen/${key}` })).actor!.lastActiveMs;
+  for (const key of keys) {
+    await ask(key, "add one");
+    const atMs = await activeMs(key);
+    await expect.poll(() => Date.now()).toBeGreaterThan(atMs);
+  }
+  expect(await keysOf("seen", "--order", "oldest")).toEqual(keys);
+  const request = { agent: "seen", order: "ACTOR_ORDER_NEWEST", pageSize: 4 } as const;
+  const first = await client.actors.listActors(request);
+  const second = await client.actors.listActors({ ...request, pageToken: first.nextPageToken });
+  expect([...first.actors, ...second.actors].map(({ address }) => address.at(-1))).toEqual(
+    keys.toReversed(),
+  );
+});
+
+test("a deletion by prefix has a dry run, and deletes exactly these actors with their history", async () => {
+  const ask = await deploy("tenant");
+  const gone = Array.from({ length: 120 }, (_, i) => `ä 1/${i}`);
+  await Promise.all([...gone, "ä 10", "b"].map((key) => ask(key, "add SECRET")));
+  const remove = (...more: string[]) =>
+    caxton("actor", "delete", "tenant", "--key-prefix", ...more);
+  expect(await remove("ä 1/", "--dry-run")).toContain("Found 120 actors");
+  expect(await remove("ä 1/")).toContain("Add --yes");
+  expect(await remove("", "--yes")).toContain("key_prefix");
+  expect(await caxton("actor", "delete", "typo", "--key-prefix", "a", "--yes")).toContain(
+    "AGENT_NOT_FOUND",
+  );
+  expect(await keysOf("tenant")).toHaveLength(122);
+  expect(await remove("ä 1/", "--yes")).toContain("Deleted 120 actors");
+  expect((await keysOf("tenant")).sort()).toEqual(["b", "ä 10"]);
+  expect(
+    await caxton("actor", "history", `default/tenant/${gone[7]}`, "--until", "now"),
+  ).not.toContain("SECRET");
+  expect(await client.actors.deleteActor({ address: `default/tenant/${gone[7]}` })).toMatchObject({
+    existed: false,
+  });
+});
+
+test("an actor whose timers are lost with their blob can be deleted", async () => {
+  const ask = await deploy("lost");
+  await ask("a", "timers late");
+  await ask("b", "add one");
+  const { partitions } = (await client.node.getStatus({})).status!;
+  await allAsleep(
+    [server],
+    partitions.reduce((sum, { actors }) => sum + actors, 0),
+  );
+  await stop();
+  const owner = Buffer.alloc(4);
+  owner.writeUInt32LE(ownerHashOf("default/lost/a"));
+  const packs = readdirSync(server.directory, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile() && entry.parentPath.includes("blobs"))
+    .map(({ parentPath, name }) => join(parentPath, name))
+    .filter((path) => {
+      const bytes = readFileSync(path);
+      return bytes.includes("CXP1") && !bytes.includes("CXA2") && bytes.includes(owner);
+    });
+  for (const path of packs) rmSync(path);
+  await start(server.directory);
+  await expect(ask("a", "")).rejects.toMatchObject({ code: "ACTOR_UNREADABLE" });
+  expect(await caxton("actor", "delete", "default/lost/a", "--yes")).toContain("is deleted");
+  expect([await ask("a", "add new"), await ask("b", "")]).toEqual(["new", "one"]);
+});
+
+test("expiry and compiled code that calls destroy are refused while the cluster may have earlier nodes", async () => {
+  const old = await startServerProcess({ sets: ["cluster.versionMax=8"] });
+  const wire = new Wire(old.endpoint);
+  onTestFinished(async () => {
+    wire.close();
+    await old.dispose();
+  });
+  await expect(wire.deploy(manifest("a"), fixtureModule("probe"))).rejects.toThrow(
+    "An agent that calls destroy needs cluster version 9",
+  );
+  await expect(
+    wire.deploy(manifest("a", "{expireAfterIdleMs: 1d}"), fixtureModule("echo")),
+  ).rejects.toThrow("spec.expireAfterIdleMs needs cluster version 9");
+});
