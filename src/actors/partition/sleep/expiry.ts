@@ -168,8 +168,8 @@ export class Expiry {
         due.map(({ key }) => key),
       );
       if (left !== undefined) checkAgainFrom(timeIn(left));
-      if (later !== undefined) return checkAgainFrom(timeIn(later.key));
-      from = page.next;
+      if (later !== undefined) checkAgainFrom(timeIn(later.key));
+      from = later === undefined ? page.next : undefined;
     }
   }
 
