@@ -226,24 +226,37 @@ test("a reset needs no page, and keeps all", () => {
   expect(handledBy(driver, ANNA).slice(-2000)).toEqual(texts);
 });
 
-test("a checkpoint stores pages while every batch waits for a sleeper", () => {
-  const driver = sleepyShard();
-  const sleepers = numbers(600).map((i) => at(i));
-  sendAll(driver, sleepers, `put key ${PADDING}`);
-  sleep(driver);
-  driver.restart();
-  driver.control({ kind: "suspend", agent: AGENT, reason: "" });
-  for (const [n, to] of sleepers.entries()) driver.relay(0, n + 1, ANNA, `send ${to} count 1`);
-  driver.holdBlobs = true;
+test("a checkpoint stores pages while their actor sends to sleepers", () => {
+  const driver = sleepyShard(undefined, { awakeActorBytesMax: 2 ** 30 });
+  const sleepers = numbers(1000).map((i) => at(i));
+  sendAll(driver, sleepers, `put key ${PADDING.repeat(5)}`);
+  driver.checkpoint();
+  driver.ask(ANNA, "wait 1 1000");
+  for (const to of sleepers) driver.submit(ANNA, `send ${to} put more ${PADDING}`);
   driver.settle();
-  driver.holdBlobs = false;
-  driver.restart();
-  driver.control({ kind: "resume", agent: AGENT });
   let pagesMax = 0;
   driver.onStep = () => {
-    pagesMax = Math.max(pagesMax, driver.state.actorByAddress(ANNA)?.inbox.pages.length ?? 0);
+    pagesMax = Math.max(pagesMax, driver.state.actorByAddress(ANNA)!.inbox.pages.length);
   };
+  driver.nowMs += 1000;
   checkpointNow(driver);
-  expect(pagesMax).toBeGreaterThan(100);
+  expect(pagesMax).toBeGreaterThan(3);
   expectSameAsLog(driver);
+});
+
+test("an actor waits for a slow page, and keeps the order", () => {
+  const { driver, texts } = withBacklog();
+  driver.delayed = [];
+  pass(driver, DAY_MS);
+  expect(infoOf(driver, ANNA)?.mailboxMessages).toBeGreaterThan(1800);
+  driver.release();
+  expectHandled(driver, texts);
+});
+
+test("a recovery reads the pages that were loaded since its checkpoint", () => {
+  const { driver, texts } = withBacklog();
+  driver.holdBlobs = true;
+  pass(driver, DAY_MS);
+  driver.restart();
+  expectHandled(driver, texts);
 });
