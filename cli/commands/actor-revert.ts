@@ -46,7 +46,12 @@ export function addRevertCommand(parent: Command): void {
       if (!shown.duplicate) {
         await requireConfirmation(`Revert ${address}?`, options);
         const seen = ifTurn ?? (yes ? undefined : shown.newestTurn);
-        result = await client.actors.revertActor({ address, to, ifTurn: seen });
+        result = await client.actors.revertActor({
+          address,
+          to,
+          ifTurn: seen,
+          ifIncarnation: shown.actor?.incarnation,
+        });
       }
       if (result.newestTurn !== shown.newestTurn) printPlan(printer, address, result);
       printer.sentence(revertedLines(address, result), result);

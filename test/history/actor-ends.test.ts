@@ -15,7 +15,9 @@ const items: string[] = [];
 export async function onMessage(message: any, ctx: any) {
   const [verb, rest] = message.text.split(" ");
   if (verb === "add") items.push(rest);
+  if (verb === "add") ctx.state.put(rest, "set");
   if (verb === "timers") for (let i = 0; i < 30; i++) setTimeout(() => items.push(rest), 3_600_000);
+  if (verb === "poll") await new Promise(() => setInterval(() => undefined, 3_600_000));
   if (verb === "destroy") ctx.destroy();
   if (verb === "destroy" && rest) items.push((await ctx.ask(rest, "add asked")).text);
   return items.join();
@@ -23,8 +25,8 @@ export async function onMessage(message: any, ctx: any) {
 let server: ServerProcess;
 let client: CaxtonClient;
 
-async function start(directory?: string): Promise<void> {
-  server = await startServerProcess({ sets: SLEEPY, ...(directory && { directory }) });
+async function start(directory?: string, env = {}): Promise<void> {
+  server = await startServerProcess({ sets: SLEEPY, env, ...(directory && { directory }) });
   client = connect({ endpoint: server.endpoint });
 }
 
@@ -53,6 +55,13 @@ async function caxton(...args: string[]): Promise<string> {
   return stdout + stderr;
 }
 
+/** Returns a time after all that has happened, and before all that follows. */
+async function passingTime(): Promise<string> {
+  const ms = Date.now() + 1;
+  await expect.poll(() => Date.now()).toBeGreaterThan(ms);
+  return new Date(ms).toISOString();
+}
+
 async function keysOf(agent: string, ...more: string[]): Promise<string[]> {
   const text = await caxton("actor", "list", "--agent", agent, "-o", "name", ...more);
   return [...text.matchAll(/^default\/\S+?\/(.*)$/gm)].map(([, key]) => key!);
@@ -62,6 +71,7 @@ test("an actor destroys itself after its handler, and history and reverts know o
   const ask = await deploy("cart");
   const address = "default/cart/a";
   for (const item of ["old-1", "old-2", "old-3"]) await ask("a", `add ${item}`);
+  const oldTime = await passingTime();
   const replies = [
     ask("a", "destroy default/cart/b"),
     ask("a", "add new-1"),
@@ -73,6 +83,20 @@ test("an actor destroys itself after its handler, and history and reverts know o
   const history = await caxton("actor", "history", address);
   expect([history.includes("new-2"), history.includes("old-")]).toEqual([true, false]);
   expect(await caxton("actor", "inspect", address, "--at", "3")).toContain("POINT_NOT_FOUND");
+  expect(await caxton("actor", "history", address, "--since", oldTime)).toContain("add new-1");
+  for (const command of [
+    ["inspect", "--at"],
+    ["revert", "--yes", "--to"],
+  ])
+    expect(await caxton("actor", ...command, oldTime, address)).toContain("ACTOR_NOT_FOUND");
+  expect(await caxton("state", "history", address)).toMatch(/old-1.*destroy|destroy.*old-1/);
+  await expect(
+    client.actors.revertActor({
+      address,
+      to: { point: { $case: "turn", value: 1 } },
+      ifIncarnation: 1,
+    }),
+  ).rejects.toMatchObject({ code: "ACTOR_CHANGED" });
   await caxton("actor", "revert", address, "--to", "1", "--yes");
   expect(await ask("a", "")).toBe("new-1");
 });
@@ -92,6 +116,31 @@ test("an actor that has ended can be inspected at a time of its life, until it i
   expect(await caxton("actor", "inspect", address, "--at", id)).toContain("POINT_NOT_FOUND");
 });
 
+test("a reentrant actor ends although a handler waits for a later message beside an interval", async () => {
+  const ask = await deploy("room", "{reentrant: true}");
+  await ask("a", "add old");
+  const [polled, destroyed] = [ask("a", "poll").catch(({ code }) => code), ask("a", "destroy")];
+  expect([await destroyed, await polled, await ask("a", "add new")]).toEqual([
+    "old",
+    "HANDLER_NEVER_SETTLES",
+    "new",
+  ]);
+});
+
+test("a time before an actor began shows neither it nor the one that has ended", async () => {
+  const ask = await deploy("later");
+  const address = "default/later/a";
+  await ask("a", "add old");
+  const time = await passingTime();
+  expect(await ask("a", "destroy")).toBe("old");
+  expect(await caxton("actor", "inspect", address, "--at", time)).toContain('"old"');
+  await client.ask(address, "add new", { id: "first-of-new" });
+  expect(await caxton("actor", "inspect", address, "--at", time)).toContain("ACTOR_NOT_FOUND");
+  expect(await caxton("actor", "history", address, "--since", time)).toContain("add new");
+  const { events } = await client.messages.traceMessage({ messageId: "first-of-new" });
+  expect(events.map(({ version }) => version).join("")).not.toBe("");
+});
+
 test("idle actors expire across a kill, except those with timers", async () => {
   const ask = await deploy("visit", "{expireAfterIdleMs: 1s}");
   await ask("timed", "timers late");
@@ -105,7 +154,9 @@ test("idle actors expire across a kill, except those with timers", async () => {
 test("a compiled agent with a WebSocket route can't expire", async () => {
   const spec = "{expireAfterIdleMs: 1h, http: [{method: GET, path: /room, websocket: true}]}";
   const source = { $case: "module", value: fixtureModule("echo") } as const;
-  await expect(client.deploy({ manifest: manifest("room", spec), source })).rejects.toMatchObject({
+  await expect(
+    client.deploy({ manifest: manifest("compiled", spec), source }),
+  ).rejects.toMatchObject({
     code: "INVALID_MANIFEST",
     findings: [{ at: "spec.expireAfterIdleMs" }],
   });
@@ -132,25 +183,51 @@ test("lists sort by the last activity, across partitions and pages", async () =>
 
 test("a deletion by prefix has a dry run, and deletes exactly these actors with their history", async () => {
   const ask = await deploy("tenant");
-  const gone = Array.from({ length: 120 }, (_, i) => `ä 1/${i}`);
+  const gone = Array.from({ length: 1020 }, (_, i) => `ä 1/${i}`);
+  const past = (key: string) =>
+    caxton("actor", "history", `default/tenant/${key}`, "--until", "planted");
+  for (const key of [gone[7]!, "b"])
+    await client.ask(`default/tenant/${key}`, "add SECRET", { id: "planted" });
   await Promise.all([...gone, "ä 10", "b"].map((key) => ask(key, "add SECRET")));
   const remove = (...more: string[]) =>
     caxton("actor", "delete", "tenant", "--key-prefix", ...more);
-  expect(await remove("ä 1/", "--dry-run")).toContain("Found 120 actors");
+  expect(await remove("ä 1/", "--dry-run")).toContain("Found 1020 actors");
   expect(await remove("ä 1/")).toContain("Add --yes");
   expect(await remove("", "--yes")).toContain("key_prefix");
   expect(await caxton("actor", "delete", "typo", "--key-prefix", "a", "--yes")).toContain(
     "AGENT_NOT_FOUND",
   );
-  expect(await keysOf("tenant")).toHaveLength(122);
-  expect(await remove("ä 1/", "--yes")).toContain("Deleted 120 actors");
+  expect(await keysOf("tenant", "--limit", "2000")).toHaveLength(1022);
+  expect(await remove("ä 1/", "--yes")).toContain("Deleted 1020 actors");
   expect((await keysOf("tenant")).sort()).toEqual(["b", "ä 10"]);
-  expect(
-    await caxton("actor", "history", `default/tenant/${gone[7]}`, "--until", "now"),
-  ).not.toContain("SECRET");
+  expect([await past(gone[7]!), await past("b")].map((text) => text.includes("SECRET"))).toEqual([
+    false,
+    true,
+  ]);
   expect(await client.actors.deleteActor({ address: `default/tenant/${gone[7]}` })).toMatchObject({
     existed: false,
   });
+});
+
+test("a kill during a deletion by prefix leaves no history of the deleted actors", async () => {
+  await deploy("cut");
+  const addresses = Array.from({ length: 60 }, (_, i) => `default/cut/k${i}`);
+  await Promise.all(
+    addresses.map((address) => client.ask(address, "add SECRET", { id: "planted" })),
+  );
+  await stop();
+  await start(server.directory, { CAXTON_FAULT_POINT: "erasure.before-mark" });
+  const request = { namespace: "default", agent: "cut", keyPrefix: "k" };
+  await expect(client.actors.deleteActors(request)).rejects.toThrow();
+  await stop();
+  await start(server.directory);
+  const { addresses: left } = await client.actors.deleteActors(request);
+  const interrupted = addresses.filter((address) => !left.includes(address));
+  expect(interrupted.length).toBeGreaterThan(1);
+  for (const address of interrupted)
+    await expect
+      .poll(() => caxton("actor", "history", address, "--until", "planted"), POLL)
+      .not.toContain("SECRET");
 });
 
 test("an actor whose timers are lost with their blob can be deleted", async () => {
@@ -175,6 +252,9 @@ test("an actor whose timers are lost with their blob can be deleted", async () =
   for (const path of packs) rmSync(path);
   await start(server.directory);
   await expect(ask("a", "")).rejects.toMatchObject({ code: "ACTOR_UNREADABLE" });
+  expect(await caxton("actor", "delete", "lost", "--key-prefix", "a", "--dry-run")).toContain(
+    "Found 1 actor ",
+  );
   expect(await caxton("actor", "delete", "default/lost/a", "--yes")).toContain("is deleted");
   expect([await ask("a", "add new"), await ask("b", "")]).toEqual(["new", "one"]);
 });

@@ -3,6 +3,7 @@
  * compared with this state, and the limits are checked on this state.
  */
 import type { AgentRevision } from "../../src/actors/agent/agent-revision.ts";
+import { type Control, decodeControl } from "../../src/actors/partition/control.ts";
 import { PartitionRecovery } from "../../src/actors/partition/checkpoint/recovery.ts";
 import { erasedKeyOf } from "../../src/actors/partition/state/client-message.ts";
 import type { PartitionState } from "../../src/actors/partition/state/partition-state.ts";
@@ -76,6 +77,11 @@ export class Shadow {
       this.lapsedUpToMs = Math.max(this.lapsedUpToMs, upToMs);
       setSettings(settings);
     };
+    const control = this.recovery.control.bind(this.recovery);
+    this.recovery.control = (json) => {
+      checkEnd(state, decodeControl(json));
+      control(json);
+    };
     if (!swarm.hasDeletions) return;
     const expire = state.clients.expire.bind(state.clients);
     state.clients.expire = (nowMs) => {
@@ -126,4 +132,15 @@ export class Shadow {
 
 function isLetter({ flags }: PendingMessage): boolean {
   return (flags & (FLAG_REPLY | FLAG_FAILURE | FLAG_TIMER)) === 0;
+}
+
+/** The shadow has all actors in memory, so it can check the decisions that the owner has made from its index. */
+function checkEnd(state: PartitionState, control: Control): void {
+  if (control.kind !== "expire" && control.kind !== "destroy") return;
+  const actor = state.actorByAddress(control.actor);
+  if (actor === undefined || actor.agent.isEphemeral) return;
+  const { address, handlers, pendingMessages, timers, asks, isEnding } = actor;
+  const others =
+    control.kind === "expire" ? pendingMessages + timers.size + asks.size : Number(!isEnding);
+  promise(handlers.size + others === 0, () => `${address} has ended with work`);
 }

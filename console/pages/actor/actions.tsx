@@ -97,10 +97,11 @@ export function Fork({ address, turn }: OfActor & { readonly turn: number | unde
 
 export function Revert({ address, turn }: OfActor & { readonly turn: number }): VNode {
   const [ifTurn, setIfTurn] = useState<number>();
+  const [ifIncarnation, setIfIncarnation] = useState<number>();
   const revert = (more: object) =>
     call<RevertActorResponse>(`${actorPath(address)}:revert`, { body: { to: { turn }, ...more } });
   const run = async (): Promise<string> => {
-    const { undoTurn, undoAtMs } = await revert({ ifTurn });
+    const { undoTurn, undoAtMs } = await revert({ ifTurn, ifIncarnation });
     location.hash = actorHref(address);
     // The console reverts only to turns.
     const to = undoAtMs === undefined ? undoTurn : new Date(undoAtMs).toISOString();
@@ -110,6 +111,7 @@ export function Revert({ address, turn }: OfActor & { readonly turn: number }): 
     setIfTurn(undefined);
     const report = await revert({ dryRun: true });
     setIfTurn(report.newestTurn);
+    setIfIncarnation(report.actor?.incarnation);
     return report;
   };
   return (

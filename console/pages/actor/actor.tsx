@@ -89,11 +89,12 @@ export function ActorPage({ namespace, agent: name, actorKey, tab }: ActorPagePr
   );
 }
 
-/** Returns a number that changes when the actor was deleted and created again, even if both have the same number of turns. */
+/** Returns a number that changes when the actor has ended and was created again, even if both have the same number of turns. */
 function useLife(actor: Json<Actor> | undefined): number {
   const known = useRef({ life: 0, turns: -1, turnFrame: 0 }).current;
   const { turns = -1, turnFrame = 0 } = actor ?? {};
-  if (turns === known.turns && turnFrame > known.turnFrame) known.life++;
+  const isFewer = turns >= 0 && turns < known.turns;
+  if (isFewer || (turns === known.turns && turnFrame > known.turnFrame)) known.life++;
   if (turns !== known.turns || turnFrame > 0) Object.assign(known, { turns, turnFrame });
   return known.life;
 }

@@ -79,7 +79,7 @@ export { givesRequestsToHandler, ignoresChoice, receiverWarnings } from "./reque
 export { rolloutFindings, rolloutWarnings } from "./rollout-findings.ts";
 export { routeWarnings } from "./route-warnings.ts";
 export { scheduledActor } from "./scheduled-message.ts";
-export { requireListedSockets, SOCKET_LIMITS } from "./socket-routes.ts";
+export { refuseExpiryOfSockets, SOCKET_LIMITS } from "./socket-routes.ts";
 export { type Tool, toolMessage } from "./tools.ts";
 export { checkTopics, mayUseTopic, topicOwnerOf, type TopicUse } from "./topic-access.ts";
 export { type AgentTopics, isTopic, matchesTopic } from "./topics.ts";

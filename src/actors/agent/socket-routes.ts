@@ -57,7 +57,7 @@ export function socketFindings(routes: readonly Route[], isEphemeral: boolean): 
 }
 
 /** Throws INVALID_MANIFEST if an actor could expire while it has a WebSocket. Only the SDKs of TypeScript and Python list their sockets for the node. */
-export function requireListedSockets(
+export function refuseExpiryOfSockets(
   {
     http,
     expireAfterIdleMs,

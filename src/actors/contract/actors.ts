@@ -30,6 +30,8 @@ export interface ActorInfo {
   readonly turns: number;
   /** Time of the newest turn, failed turn or revert. Nodes of earlier releases omit it. */
   readonly lastActiveMs?: number;
+  /** Differs between the actors that have had this address. 0 if the actor is from an earlier release. */
+  readonly incarnation?: number;
   readonly mailboxMessages: number;
   readonly stateKeys: number;
   readonly stateBytes: number;

@@ -12,6 +12,8 @@
  */
 export type { Activity, ActorWait, AgentActivity, KeptCounts } from "./activity.ts";
 export {
+  activityKeyOf,
+  type ActivityOrder,
   type ActorFilter,
   type ActorInfo,
   type ActorOperations,
@@ -47,10 +49,12 @@ export {
 } from "./deployments.ts";
 export type {
   DeletedActor,
+  DeletedActors,
   ErasureOperations,
   ErasureTimes,
   IsDeleted,
   PastDeletions,
+  PrefixDeletion,
 } from "./erasure.ts";
 export type { Cursors, EmittedEvent, EventConsumer } from "./events.ts";
 export type { FlagChange, FlagName, FlagOperations, FlagReport } from "./flags.ts";
@@ -191,5 +195,3 @@ export {
   type MessageFilter,
   type Subscriber,
 } from "./watch.ts";
-export { activityKeyOf, type ActivityOrder } from "./actors.ts";
-export type { DeletedActors, PrefixDeletion } from "./erasure.ts";

@@ -45,6 +45,7 @@ export interface RevertInput {
   readonly dryRun: boolean;
   /** Precondition: the revert fails unless the actor has had exactly this number of turns. */
   readonly ifTurn: number | undefined;
+  readonly ifIncarnation?: number | undefined;
 }
 
 export interface ForkInput {

@@ -5,7 +5,7 @@ import { TAG_REPLY_WITH } from "../message/envelope-codes.ts";
 import { envelopeParts, findExtension } from "../message/envelope.ts";
 import { isIdempotent } from "../message/http-parts.ts";
 import { isOldCall } from "../message/old-work.ts";
-import { actorInfo, listActors, waitsOf } from "./actor-views.ts";
+import { actorInfo, listActors, listAddresses, waitsOf } from "./actor-views.ts";
 import { listByActivity } from "./actors-by-activity.ts";
 import type { PartitionProcessor } from "./processor.ts";
 import type { Query, QueryAnswers } from "./query-protocol.ts";
@@ -18,7 +18,15 @@ import type { Actor } from "./state/actor.ts";
 import type { AgentShare } from "./state/agent-share.ts";
 import type { PartitionState } from "./state/partition-state.ts";
 
-export type ReadingKind = "actor" | "actors" | "answers" | "state" | "states" | "waiting" | "waits";
+export type ReadingKind =
+  | "actor"
+  | "actors"
+  | "addresses"
+  | "answers"
+  | "state"
+  | "states"
+  | "waiting"
+  | "waits";
 
 const READINGS: {
   [K in ReadingKind]: (
@@ -31,6 +39,7 @@ const READINGS: {
     return found && actorInfo(processor, found);
   },
   actors: (processor, query) => (query.order ? listByActivity : listActors)(processor, query),
+  addresses: listAddresses,
   *answers({ state }, { address, stream }) {
     return isAnswering((yield* findActor(state, address))?.actor, stream);
   },

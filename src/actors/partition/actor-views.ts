@@ -73,6 +73,7 @@ export function actorInfo(
     pendingRestore: pendingRestore(actor),
     turns: actor.turnsTotal,
     lastActiveMs: Math.floor(actor.activeMs),
+    incarnation: actor.firstPosition,
     mailboxMessages: actor.pendingMessages,
     stateKeys,
     stateBytes,
@@ -84,21 +85,40 @@ export function actorInfo(
   };
 }
 
-export function* listActors(
+export function listActors(
   processor: PartitionProcessor,
   query: ActorsQuery,
 ): BlobReading<ActorInfo[]> {
+  return list(processor.state, query, function* (address) {
+    const found = yield* findActor(processor.state, address);
+    return found && matches(query, found.actor) ? actorInfo(processor, found) : undefined;
+  });
+}
+
+export function listAddresses(
+  { state }: PartitionProcessor,
+  query: Pick<ActorsQuery, "partition" | "prefix" | "after" | "max">,
+): BlobReading<string[]> {
+  return list(state, { ...query, kind: "actors", status: undefined }, (address) => address);
+}
+
+/** `describe` returns undefined for an actor that does not match after all. */
+function* list<T extends ActorInfo | string>(
+  state: PartitionState,
+  query: ActorsQuery,
+  describe: (address: string) => BlobReading<T | undefined> | (T & string),
+): BlobReading<T[]> {
   const { prefix, after, max } = query;
-  const { state } = processor;
-  const listed: ActorInfo[] = [];
+  const listed: T[] = [];
   for (const share of selectedShares(state, query)) {
     let from: string | undefined = after < prefix ? prefix : `${after}\0`;
     while (from !== undefined && listed.length < max) {
       const page: Candidates = yield* candidates(state, share, query, from, max - listed.length);
       for (const address of page.addresses) {
-        const found = listed.length < max ? yield* findActor(state, address) : undefined;
-        if (found !== undefined && matches(query, found.actor))
-          listed.push(actorInfo(processor, found));
+        if (listed.length === max) break;
+        const described = describe(address);
+        const item = typeof described === "string" ? described : yield* described;
+        if (item !== undefined) listed.push(item);
       }
       from = page.next;
     }

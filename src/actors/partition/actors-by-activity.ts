@@ -9,6 +9,7 @@ import {
 } from "./actor-views.ts";
 import type { PartitionProcessor } from "./processor.ts";
 import { findActor } from "./sleep/stand-ins.ts";
+import type { Actor } from "./state/actor.ts";
 import type { AgentShare } from "./state/agent-share.ts";
 import {
   addressIn,
@@ -67,8 +68,11 @@ function* keysFrom(
   const edges = pages.flatMap(({ next }) => next ?? []).sort();
   const next = edges.at(isDescending ? -1 : 0);
   const [from = "", to = LAST_KEY] = isDescending ? [next, edge] : [edge, next];
+  const [fromMs, toMs] = [from, to].map((key) => splitActivityKey(key).lastActiveMs);
+  const isNear = ({ activeMs }: Actor): boolean => activeMs >= fromMs! && activeMs < toMs! + 1;
   const awake = shares
-    .flatMap(({ actors }) => [...actors])
+    .flatMap(({ actors }) => [...actors.values().filter(isNear)])
+
     .map(({ activeMs, address }) => activityKeyOf({ lastActiveMs: activeMs, address }));
   const keys = [...new Set([...awake, ...pages.flatMap((page) => page.keys)])]
     .filter(

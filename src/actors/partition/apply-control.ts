@@ -9,7 +9,7 @@ import { CaxtonError } from "../../base/errors.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
 import { FLAG_CLIENT } from "../message/envelope-codes.ts";
 import { envelopeFlags } from "../message/envelope.ts";
-import { IDLE, unrepliedOf } from "./state/actor.ts";
+import { endQuarantine, unrepliedOf } from "./state/actor.ts";
 import type { Actor } from "./state/actor.ts";
 import { unavailabilityOf } from "./state/availability.ts";
 import { clientMessageOf } from "./state/client-message.ts";
@@ -219,7 +219,7 @@ function changeActor(
       return;
     case "release":
       if (actor.phase.kind === "quarantined") {
-        actor.phase = IDLE;
+        endQuarantine(actor, follow.atMs);
         follow.dropped.push(actor);
       }
       actor.restartTimesMs = [];

@@ -44,7 +44,10 @@ export function endActor(state: PartitionState, address: string, follow: Control
   share.restoreOutcome?.forget(address);
   const actor = state.actorByAddress(address);
   if (actor === undefined) return;
-  if (state.socketKeys.has(actor)) follow.resetRooms.push(actor);
+  // Compiled agents don't list their WebSockets.
+  const mayHaveSockets =
+    !actor.hasPromises && actor.revision.manifest.http.some(({ websocket }) => websocket);
+  if (mayHaveSockets || state.socketKeys.has(actor)) follow.resetRooms.push(actor);
   // Removes the fired timers first, because a reset of the memory would make dead letters of them.
   while (actor.answers.first !== undefined) state.consume(actor, actor.answers.first.seq);
   if (actor.inbox.length === 0) {
@@ -58,7 +61,8 @@ export function endActor(state: PartitionState, address: string, follow: Control
   actor.pin = actor.flags = actor.blockingTimers = actor.lastAnswers = undefined;
   state.resetMemory(actor, follow.atMs);
   actor.isEnding = false;
-  actor.turnsTotal = 0;
+  actor.turnsTotal = actor.restartsTotal = 0;
+  actor.restartTimesMs = [];
   // The entry itself belongs to the actor that has ended.
   actor.firstPosition = state.local.entryPosition() + 1;
   follow.dropped.push(actor);

@@ -98,6 +98,7 @@ export function changeVersion(
   if (control.kind === "restore") {
     clearActor(state, actor, "the actor got its state from before an upgrade", follow);
     applyRestorePoint(state, actor);
+    actor.isEnding = false;
     // A manifest deployed after the rollback has pinned the actor to the bad version. Moves the pin to the restored version, or drops it if not needed.
     if (actor.pin?.isByManifest === true) {
       const isCurrent = hasSameMemory(actor.revision, actor.agent.assignedTo(actor));

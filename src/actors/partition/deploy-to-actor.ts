@@ -5,7 +5,7 @@
  */
 import { type AgentRevision, hasSameMemory, templateKeyOf } from "../agent/agent-revision.ts";
 import { type ControlFollowUp, resetActor } from "./control-follow-up.ts";
-import { type Actor, IDLE } from "./state/actor.ts";
+import { type Actor, endQuarantine } from "./state/actor.ts";
 import { assignedBy, newestOf } from "./state/agent-share.ts";
 import type { Deployment } from "./state/agent-sleepers.ts";
 import type { PartitionState } from "./state/partition-state.ts";
@@ -63,7 +63,7 @@ export function catchUp(
 function reassign(actor: Actor, assigned: AgentRevision, follow: ControlFollowUp): void {
   const { phase, revision, pin } = actor;
   if (phase.kind === "quarantined" && MENDED_BY_CODE.has(phase.code)) {
-    actor.phase = IDLE;
+    endQuarantine(actor, follow.atMs);
     follow.dropped.push(actor);
     follow.hastened.push(actor);
   }

@@ -92,6 +92,8 @@ export class PartitionProcessor {
   private readonly backoff = new MinHeap<Actor>();
   /** Called after an entry that may have given sleeping actors work. */
   onChange: (() => void) | undefined;
+  /** When the NATS stream had stored its newest message that has arrived, and the `elapsedMs` of that arrival. */
+  readonly streamed = { storedMs: 0, seenAtMs: -Infinity };
   turnsReplayed = 0;
   /** Number of messages that were accepted but not handled when recovery ended. */
   readonly recoveredPending: number;

@@ -29,6 +29,8 @@ interface OfActor {
 interface Reads {
   actor: [OfActor, ActorInfo | undefined];
   actors: [ActorsQuery, ActorInfo[]];
+  /** Like `actors`, but reads only the index, so it also finds sleepers whose data is damaged. Needs cluster version 9. */
+  addresses: [Pick<ActorsQuery, "prefix" | "after" | "max">, string[]];
   /** Whether an open handler has yet to reply to the message with this `replyWith`. Needs cluster version 5. */
   answers: [OfActor & { readonly stream: string }, boolean];
   /** The WebSockets that a server process holds: those whose `holder` starts with `process`. Needs cluster version 5. */

@@ -35,8 +35,14 @@ const CHANGES_SLEEPERS: ReadonlySet<Control["kind"]> = new Set([
   "unpin",
 ]);
 
-/** Entries that may turn the work of actors into dead letters. */
-const ENDS_WORK: ReadonlySet<Control["kind"]> = new Set(["deploy", "remove", "reset", "restore"]);
+/** Entries that may turn the work of actors into dead letters, or end a quarantine. */
+const NEEDS_TIME: ReadonlySet<Control["kind"]> = new Set([
+  "deploy",
+  "remove",
+  "reset",
+  "restore",
+  "release",
+]);
 
 /** Called when the entry is durable, with false if there was nothing to change. Gets an error at once if the entry's actor can't be read. */
 export type ControlDone = (result: boolean | Unreadable) => void;
@@ -45,7 +51,7 @@ export function writeControl(host: PartitionProcessor, given: Control, done?: Co
   const { state, frames, waker, ports, clock } = host;
   // Evicts before the retry: earlier releases evict excess dead letters at once, so their recovery would skip a logged retry of such a letter.
   if (given.kind === "dead-letter-retry") host.ownerLimits.evictDeadLetters();
-  const control = ENDS_WORK.has(given.kind) ? { ...given, nowMs: clock.nowMs() } : given;
+  const control = NEEDS_TIME.has(given.kind) ? { ...given, nowMs: clock.nowMs() } : given;
   const json = encodeControl(control);
   const sends = control.kind === "schedule-run" || control.kind === "schedule-trigger";
   const messageBytes = sends ? ACCEPTED_OVERHEAD_BYTES + SCHEDULED_MESSAGE_BYTES_MAX : 0;

@@ -68,7 +68,10 @@ export class PartitionPhases {
 
   resume(partition: HostedPartition): void {
     if (partition.phase === "making-space") this.startWork(partition);
-    else if (partition.phase === "paused") partition.phase = "open";
+    else if (partition.phase === "paused") {
+      partition.phase = "open";
+      partition.upkeep.expiry.resumed();
+    }
     this.raiseClusterVersion(partition);
   }
 

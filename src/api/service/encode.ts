@@ -177,6 +177,7 @@ export function encodeActor(actor: ActorInfo): Actor {
     ...versions,
     upgradeWaitsFor: actor.upgradeWaitsFor ?? "",
     turnFrame: actor.turnFrame ?? 0,
+    incarnation: actor.incarnation ?? 0,
     lastActiveMs: actor.lastActiveMs ?? 0,
     address: plainAddress(address),
     status: ACTOR_STATUS[status],

@@ -20,12 +20,12 @@ export function replacementMethods(
 ): Pick<Methods<ActorServiceService>, "revertActor" | "forkActor"> {
   const { replacements } = api.kernel;
   return {
-    revertActor: async ({ address, to, dryRun, ifTurn }) => {
+    revertActor: async ({ address, to, dryRun, ifTurn, ifIncarnation }) => {
       checkRequired("address", address);
       if (to?.point === undefined) refuse([{ at: "to", message: "is required" }]);
       if (ifTurn !== undefined && ifTurn < 0)
         refuse([{ at: "ifTurn", message: "must not be negative" }]);
-      const input = { address, to: decodePoint(to, "to"), dryRun, ifTurn };
+      const input = { address, to: decodePoint(to, "to"), dryRun, ifTurn, ifIncarnation };
       const result = await replacements.revert(input);
       const { counts, effects, newestTurn, undoTurn, undoAtMs, openHandlers, openAsks } = result;
       return {

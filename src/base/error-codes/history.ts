@@ -14,7 +14,7 @@ export const HISTORY_ERRORS = define({
     http: 409,
     retryable: false,
     text: "Too many deleted actors wait for their erasure.",
-    hint: "Repeat the deletion after the time that the earlier ones have named. To remove more actors at once, delete the agent, or set spec.expireAfterIdleMs.",
+    hint: "Repeat the deletion when the bytes of the earlier ones are gone from the storage and the archive. To erase all actors of an agent at once, use caxton agent delete --erase.",
   },
   POINT_NOT_FOUND: {
     grpc: "NOT_FOUND",

@@ -1,19 +1,19 @@
 import { requireFeature } from "../../base/cluster-version.ts";
 import { CaxtonError } from "../../base/errors.ts";
-import type {
-  ActorFilter,
-  ActorInfo,
-  ActorOperations,
-  ActorWait,
-  FilteredPageRequest,
-  ListedSocket,
-  Page,
-  PageRequest,
-  Stall,
-  StallLimits,
-  StateEntry,
+import {
+  activityKeyOf,
+  type ActorFilter,
+  type ActorInfo,
+  type ActorOperations,
+  type ActorWait,
+  type FilteredPageRequest,
+  type ListedSocket,
+  type Page,
+  type PageRequest,
+  type Stall,
+  type StallLimits,
+  type StateEntry,
 } from "../../actors/contract/index.ts";
-import { activityKeyOf } from "../../actors/contract/index.ts";
 import { escapeKey, formatAddress, parsePlainAddress } from "../../actors/message/index.ts";
 import type { AgentAnnouncer } from "../agents/agent-announcer.ts";
 import type { AgentRegistry } from "../agents/agent-registry.ts";

@@ -58,11 +58,25 @@ export class RevertAdmin implements ReplacementOperations {
     this.#ports = ports;
   }
 
-  async revert({ address: plain, to, dryRun, ifTurn }: RevertInput): Promise<RevertResult> {
+  async revert({
+    address: plain,
+    to,
+    dryRun,
+    ifTurn,
+    ifIncarnation,
+  }: RevertInput): Promise<RevertResult> {
     const { actors, inspector } = this.#ports;
     const address = await this.#source(plain, "A revert");
     const prepared = await this.#prepare("revert", address, to, address);
     const { seen, copied, request } = prepared;
+    if (
+      ifIncarnation !== undefined &&
+      ifIncarnation !== ((await actors.get(plain)).incarnation ?? 0)
+    )
+      throw new CaxtonError(
+        "ACTOR_CHANGED",
+        `${plainAddress(address)} has ended, and another actor has its address.`,
+      );
     const isAsExpected = ifTurn === undefined || ifTurn === seen.turns;
     // Lists the effects of the undone turns before the write, so that nothing is reverted if they can't be listed.
     const range = { address, turn: copied.turn, newestTurn: ifTurn ?? seen.turns };

@@ -19,7 +19,7 @@ import {
   type PastDeletions,
   type PrefixDeletion,
 } from "../../actors/contract/index.ts";
-import { agentOf, escapeAddress, plainAddress } from "../../actors/message/index.ts";
+import { agentOf, escapeAddress, escapeKey, plainAddress } from "../../actors/message/index.ts";
 import type { PartitionAccess } from "../../actors/pool/index.ts";
 import {
   type Tombstone,
@@ -39,8 +39,8 @@ import { eraseNodeFiles, type NodeFilesPorts } from "./node-files.ts";
 
 const CHECK_MS = 3000;
 const LETTERS_PER_PAGE = 1000;
-/** Bounds deletions by prefix, so that each record of tombstones stays below half the size that JetStream accepts. */
-const TOMBSTONES_MAX = 1_000_000;
+/** Bounds deletions by prefix. Each page rewrites almost all records of tombstones, so its cost grows with their number. */
+const TOMBSTONES_MAX = 200_000;
 /** Each deletion scans its partition's message ids and dead letters, and no turn runs meanwhile. */
 const DELETIONS_AT_ONCE = 32;
 /** If a tombstone is still pending after this time, the node that wrote it is presumed dead, and the driver completes the tombstone. */
@@ -53,7 +53,7 @@ const WORK_MS = 300_000;
 export interface ErasurePorts
   extends Omit<ErasureRoundsPorts, "spacingMs" | "eraseStreams">, NodeFilesPorts {
   readonly partitions: PartitionAccess;
-  readonly actors: Pick<ActorOperations, "get" | "list">;
+  readonly actors: Pick<ActorOperations, "get">;
   readonly checkpointMs: number;
   /** Whether `eraseWith` will be called. If so, no round can finish before that call. */
   readonly hasStreams: boolean;
@@ -128,31 +128,36 @@ export class Erasure implements ErasureOperations {
         throw error;
       },
     );
-    await this.#delete(partition, [actor], written);
+    await this.#delete(partition, [actor]);
     return { existed, ...this.#times };
   }
 
   async deleteActors(
-    { isDryRun, ...filter }: PrefixDeletion,
+    { namespace, agent, keyPrefix, isDryRun }: PrefixDeletion,
     page: PageRequest,
   ): Promise<DeletedActors> {
-    const { actors, partitions, clusterVersion, tombstones } = this.#ports;
-    requireFeature(clusterVersion(), "erasure", "Deleting actors");
-    const listed = await actors.list(filter, page);
-    const items = listed.items.map(({ address }) => address);
-    if (isDryRun) return { ...listed, items, erasedByMs: 0, archiveErasedByMs: 0 };
+    const { partitions, clusterVersion, tombstones } = this.#ports;
+    requireFeature(clusterVersion(), "actorEnds", "Deleting by key prefix");
+    const prefix = `${namespace}/${agent}/${escapeKey(keyPrefix)}`;
+    const listed = await partitions.page(
+      page,
+      (partition, after, max) =>
+        partitions.query({ kind: "addresses", partition, prefix, after, max }),
+      (address) => address,
+    );
+    const { items } = listed;
+    if (isDryRun) return { ...listed, erasedByMs: 0, archiveErasedByMs: 0 };
     const { size } = (await tombstones.read()).tombstones;
     if (items.length > 0 && size + items.length > TOMBSTONES_MAX) {
       const text = `${size} deleted actors wait for their erasure, and at most ${TOMBSTONES_MAX} may.`;
       throw new CaxtonError("TOO_MANY_DELETIONS", text);
     }
     for (const [partition, some] of Map.groupBy(items, (actor) => partitions.of(actor)))
-      await this.#delete(partition, some, some.map(plainAddress).join(", "));
-    return { ...listed, items, ...this.#times };
+      await this.#delete(partition, some);
+    return { ...listed, ...this.#times };
   }
 
-  /** `names` is for the text of an error. */
-  async #delete(partition: number, actors: readonly string[], names: string): Promise<void> {
+  async #delete(partition: number, actors: readonly string[]): Promise<void> {
     const { partitions } = this.#ports;
     const ids = actors.map(tombstoneIdOf);
     const pending = await beginTombstones(this.#tombstonePorts, ids, [partition]);
@@ -163,8 +168,10 @@ export class Erasure implements ErasureOperations {
       );
     }
     this.#ports.faultPoint("erasure.before-mark");
-    if (!(await completeTombstones(this.#tombstonePorts, ids, pending)))
-      throw trimmedTooEarly(names);
+    if (await completeTombstones(this.#tombstonePorts, ids, pending)) return;
+    const { tombstones } = await this.#ports.tombstones.read();
+    const unsure = actors.filter((_, i) => tombstones.get(ids[i]!)?.isUnsure === true);
+    throw trimmedTooEarly(unsure.map(plainAddress).join(", "));
   }
 
   /**
@@ -212,7 +219,7 @@ export class Erasure implements ErasureOperations {
 
   /** Whether actors of the agent have expired or destroyed themselves. The history may then have data of any key. */
   async #mayHaveEnded(address: string, partition: number): Promise<boolean> {
-    const shares = await this.#ports.partitions.query({ kind: "agents", partition });
+    const shares = await this.#ports.partitions.query({ kind: "agents", partition, isBrief: true });
     return shares.some(
       ({ name, hasEndedActors }) => name === agentOf(address) && hasEndedActors === true,
     );
@@ -313,6 +320,6 @@ export class Erasure implements ErasureOperations {
 }
 
 function trimmedTooEarly(name: string): CaxtonError {
-  const text = `${name} was deleted, but not erased: the log was trimmed before that was recorded. Repeat the deletion.`;
+  const text = `${name} was deleted, but not erased: the log was trimmed before that was recorded. Repeat the deletion with this name.`;
   return new CaxtonError("OVERLOADED", text, { isAfterEffect: true });
 }

@@ -75,7 +75,8 @@ export class Past {
       this.#cursor(partition, address),
       this.ports.bounds(address),
     ]);
-    const life = point.kind === "now" ? undefined : await this.#lifeOf(address, point);
+    const isAmbiguous = point.kind !== "now" && point.kind !== "position";
+    const life = isAmbiguous ? await this.#lifeOf(address, point) : undefined;
     const seek = new Seek(cursor, starts, address, bounds, life);
     const ports = this.#memoryPorts((...part) => source.blobs.readRange(...part));
     const reopen = async (
@@ -97,7 +98,7 @@ export class Past {
     const past = new ActorPast(address, { timeMs: seek.earliestMs }, cursor, ports, reopen);
     try {
       past.step = await seek.to(point);
-      if (past.actor !== undefined && !this.#lives.has(address)) {
+      if (point.kind !== "position" && past.actor !== undefined && !this.#lives.has(address)) {
         const until = point.kind === "now" ? Infinity : past.position;
         this.#lives.set(address, { from: past.actor.firstPosition, until });
       }
@@ -115,9 +116,13 @@ export class Past {
    */
   async #lifeOf(address: string, point: PastMoment): Promise<Life | undefined> {
     if (this.#lives.has(address)) return this.#lives.get(address);
-    const now = await this.open(address, { kind: "now" });
-    const none = { from: now.position, until: Infinity };
-    await now.close();
+    // The present record may be damaged, while earlier points can be read.
+    const now = await this.open(address, { kind: "now" }).catch((error: unknown) => {
+      if (point.kind === "turn" || !hasCode(error, "HISTORY_UNAVAILABLE")) throw error;
+      return undefined;
+    });
+    const none = now && { from: now.position, until: Infinity };
+    await now?.close();
     return this.#lives.get(address) ?? (point.kind === "turn" ? none : undefined);
   }
 

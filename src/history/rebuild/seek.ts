@@ -68,13 +68,7 @@ export class Seek {
         if (point.timeMs < this.earliestMs)
           throw this.#tooOld(new Date(point.timeMs).toISOString());
         await this.#begin(starts.findLastIndex(({ timeMs }) => timeMs <= point.timeMs));
-        // The present actor has taken over from one that ended after that time.
-        if (this.#cursor.timeMs > point.timeMs && this.#hasSuccessor)
-          throw this.#tooOld(
-            new Date(point.timeMs).toISOString(),
-            ", or when an earlier actor with its key ended",
-          );
-        return this.#pass(point);
+        return this.#cursor.timeMs > point.timeMs ? this.#beforeLife() : this.#pass(point);
       case "position":
         return this.#toPosition(point.position);
       case "turn":
@@ -98,10 +92,12 @@ export class Seek {
     return this.#cursor.advance(limit, this.#address, () => false);
   }
 
-  get #hasSuccessor(): boolean {
-    return (
-      this.#cursor.state.actorByAddress(this.#address)?.firstPosition === this.#bounds.position
-    );
+  /** Called for a time before the actor's life, with the cursor where that begins. The actor exists there only if it has taken over mail. */
+  #beforeLife(): undefined {
+    if (this.#cursor.state.actorByAddress(this.#address) === undefined) return;
+    const since = new Date(this.#cursor.timeMs).toISOString();
+    const text = `The present actor ${plainAddress(this.#address)} exists only since ${since}.`;
+    throw new CaxtonError("ACTOR_NOT_FOUND", text);
   }
 
   get #turn(): number {
@@ -136,6 +132,10 @@ export class Seek {
     if (reached === turn) return undefined;
     const step = await this.#cursor.advance({}, this.#address, () => this.#turn === turn);
     if (step !== undefined) return step;
+    if (this.#turn === 0)
+      throw this.#notFound(
+        `has no turn ${turn}. For an actor that has ended, choose a time or a message id`,
+      );
     throw this.#notFound(`has no turn ${turn}. Its newest one is turn ${this.#turn}`);
   }
 

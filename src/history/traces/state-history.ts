@@ -45,6 +45,8 @@ export class StateHistory {
   private readonly onChange: Listener;
   /** Messages to the actor that are not handled yet, keyed by their position in the log. */
   private readonly messages = new Map<number, Cause>();
+  /** The keys whose newest reported change has set a value. The end of the actor is reported as their deletion. */
+  private readonly keys = new Set<string>();
   private readonly replacements = new ReplacementParts();
   private header: FrameHeader | undefined;
 
@@ -75,8 +77,16 @@ export class StateHistory {
     control: (json, entry) => {
       const { frameNo: frame, timeMs: atMs } = this.header!;
       const [control, position] = [decodeControl(json), logPosition(frame, entry)];
-      if (control.kind !== "restore" || control.actor !== this.address.toString()) return;
-      if (position >= this.from) this.onChange({ position, atMs, frame });
+      if (
+        !("actor" in control) ||
+        control.actor !== this.address.toString() ||
+        position < this.from
+      )
+        return;
+      if (control.kind === "restore") this.onChange({ position, atMs, frame });
+      if (control.kind !== "expire" && control.kind !== "destroy") return;
+      const cause = { messageId: "", sender: control.kind, performative: "" };
+      for (const key of this.keys) this.changed({ key, value: undefined, atMs, frame, ...cause });
     },
     upgrade: (fields, address, frame, entry, from, to) => {
       if (fields.isReplacement !== true || address !== this.address.toString()) return;
@@ -93,6 +103,12 @@ export class StateHistory {
       for (const message of sentMessages(frame, from, to)) this.addMessage(frame, message);
     },
   };
+
+  private changed(change: StateChange): void {
+    if (change.value === undefined) this.keys.delete(change.key);
+    else this.keys.add(change.key);
+    this.onChange(change);
+  }
 
   private addMessage(frame: Buffer, offset: number): void {
     const { receiver, extensions } = envelopeParts(frame, offset);
@@ -111,7 +127,7 @@ export class StateHistory {
       if (!key.startsWith(this.prefix)) continue;
       const value = state.get(storedKey);
       const frame = this.header!.frameNo;
-      this.onChange({ key, value: value && Uint8Array.from(value), atMs, frame, ...cause });
+      this.changed({ key, value: value && Uint8Array.from(value), atMs, frame, ...cause });
     }
   }
 
@@ -122,7 +138,7 @@ export class StateHistory {
       const { key, value } = keyedEffect(frame, at);
       if (!key.startsWith(this.prefix)) continue;
       const newValue = kind === EFFECT_STATE_PUT ? Uint8Array.from(value) : undefined;
-      this.onChange({ key, value: newValue, atMs, frame: this.header!.frameNo, ...cause });
+      this.changed({ key, value: newValue, atMs, frame: this.header!.frameNo, ...cause });
     }
   }
 }

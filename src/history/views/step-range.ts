@@ -1,5 +1,5 @@
 /** Finds the log positions at which a range of an actor's log entries (steps) begins and ends. */
-import { CaxtonError } from "../../base/errors.ts";
+import { CaxtonError, hasCode } from "../../base/errors.ts";
 import type {
   HistoryReach,
   PastMoment,
@@ -58,7 +58,12 @@ async function* openBefore(
       return past.open(address, { kind: "turn", turn: Math.max(0, since.turn - 1) });
     case "time": {
       if (since.timeMs > reach.timeMs)
-        return past.open(address, { ...since, timeMs: since.timeMs - 1 });
+        return past
+          .open(address, { ...since, timeMs: since.timeMs - 1 })
+          .catch(async (error: unknown) => {
+            if (!hasCode(error, "ACTOR_NOT_FOUND")) throw error;
+            return (await openNear(past, address, 0)).copy;
+          });
       // A time before the retained history begins is not an error if all of the actor's turns are in that history.
       const { copy } = await openNear(past, address, 0);
       return copy.turn === 0 ? copy : past.open(address, since);

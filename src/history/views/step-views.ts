@@ -41,8 +41,6 @@ const CONTROL_NAMES: Readonly<Partial<Record<Control["kind"], string>>> = {
   restore: "rollback",
   deploy: "deployment",
   remove: "removal",
-  expire: "expiry",
-  destroy: "destruction",
 };
 
 /** Describes steps. Call `logged` or `replayed` exactly once per step, because an HTTP call spans several steps. */

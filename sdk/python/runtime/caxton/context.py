@@ -179,7 +179,8 @@ class Context:
     def destroy(self) -> None:
         handlers.require_alive(self._handler)
         if _caxton.config_get(b"\0destroy") is None:
-            raise RuntimeError("This node has no ctx.destroy(): upgrade all nodes of the cluster.")
+            # No exception, which the agent could catch: a later node would replay the turn differently.
+            _caxton.fail(b"This node has no ctx.destroy(): upgrade all nodes of the cluster.")
 
 
 def current_context() -> Context:

@@ -114,6 +114,8 @@ export class StreamIntake {
     if (message.n > this.newest) {
       this.newest = message.n;
       this.arrived.push(message);
+      const { streamed, clock } = this.processor;
+      [streamed.storedMs, streamed.seenAtMs] = [1000 * message.storedS, clock.elapsedMs()];
       // Begins to read the receiver now, so that the messages don't wait for their receivers one after another.
       this.isReceiverKnown(message);
     } else if (this.processor.state.stream.isDone(message.n)) {

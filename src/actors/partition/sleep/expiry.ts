@@ -4,11 +4,11 @@
  */
 import { minOf } from "../../../base/collections/long-lists.ts";
 import { WAKE_OVERHEAD_BYTES } from "../../../storage/frame-codec.ts";
+import { scheduledActor } from "../../agent/scheduled-message.ts";
 import { encodeControl } from "../control.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import type { Actor } from "../state/actor.ts";
 import type { AgentShare } from "../state/agent-share.ts";
-import { TRAIT } from "../state/agent-sleepers.ts";
 import {
   addressIn,
   AFTER_ALL,
@@ -31,6 +31,8 @@ const CHECK_SHARE = 0.1;
 const CHECK_MS_MAX = 60_000;
 /** Time after a start or a suspension in which nothing expires, so that messages that have waited elsewhere can arrive. */
 const GRACE_MS_MAX = 60_000;
+/** Time without a message from the NATS stream after which its backlog counts as read. */
+const BACKLOG_MS = 10_000;
 /** Actors that one step removes. */
 const STEP_ACTORS = 256;
 
@@ -39,8 +41,8 @@ export class Expiry {
   readonly #ports: Pick<ScanPorts, "mayWake" | "damaged">;
   /** Difference between the agents' clock and `elapsedMs` when the partition was opened. */
   readonly #offsetMs: number;
-  /** Times of the agents' next checks, on the `elapsedMs` clock. */
-  readonly #checks = new WeakMap<AgentShare, number>();
+  /** The agents' next checks, on the `elapsedMs` clock. Nothing expires before the first one. */
+  #checks = new WeakMap<AgentShare, { readonly atMs: number; readonly isGrace: boolean }>();
   #nextCheckMs = 0;
   #job: Job | undefined;
 
@@ -64,6 +66,12 @@ export class Expiry {
     this.#nextCheckMs = 0;
   }
 
+  /** Called when the partition accepts messages again, after its log was full. */
+  resumed(): void {
+    this.#checks = new WeakMap();
+    this.review();
+  }
+
   /** Called in each round of the worker's loop while the partition is open. */
   step(): void {
     if (this.tickInMs <= 0) this.#begin();
@@ -79,13 +87,19 @@ export class Expiry {
       const idleMs = idleLimitOf(share);
       const wasRunning = this.#checks.has(share);
       if (!this.#isRunning(share)) this.#checks.delete(share);
-      else if (!wasRunning) this.#checks.set(share, nowMs + Math.min(idleMs, GRACE_MS_MAX));
-      else if (this.#checks.get(share)! <= nowMs) {
+      else if (!wasRunning)
+        this.#checks.set(share, { atMs: nowMs + Math.min(idleMs, GRACE_MS_MAX), isGrace: true });
+      else if (this.#checks.get(share)!.atMs <= nowMs) {
         due.push(share);
-        this.#checks.set(share, nowMs + Math.min(idleMs * CHECK_SHARE, CHECK_MS_MAX));
+        this.#checks.set(share, {
+          atMs: nowMs + Math.min(idleMs * CHECK_SHARE, CHECK_MS_MAX),
+          isGrace: false,
+        });
       }
       // The end of the pause after a restore causes no review.
-      return this.#checks.get(share) ?? (idleMs === Infinity ? Infinity : nowMs + CHECK_MS_MAX);
+      return (
+        this.#checks.get(share)?.atMs ?? (idleMs === Infinity ? Infinity : nowMs + CHECK_MS_MAX)
+      );
     });
     this.#nextCheckMs = minOf(times);
     if (due.length > 0) this.#job = new Job(this.#check(due), waker.readings);
@@ -98,10 +112,14 @@ export class Expiry {
 
   /** Returns the time of the last activity up to which the agent's actors expire now. */
   #untilMs(share: AgentShare): number {
-    const { clock } = this.#host;
-    if (!this.#isRunning(share)) return -Infinity;
+    const { clock, streamed } = this.#host;
+    // Also ends a check that is still running when a new grace period has begun.
+    if (!this.#isRunning(share) || (this.#checks.get(share)?.isGrace ?? true)) return -Infinity;
     // A wall clock that is set forward by mistake must not remove all actors.
-    return Math.min(clock.nowMs(), clock.elapsedMs() + this.#offsetMs) - idleLimitOf(share);
+    const nowMs = Math.min(clock.nowMs(), clock.elapsedMs() + this.#offsetMs);
+    // While a backlog arrives from NATS, later messages of it may be for actors that look idle.
+    const isArriving = streamed.seenAtMs + BACKLOG_MS > clock.elapsedMs();
+    return Math.min(nowMs, isArriving ? streamed.storedMs : Infinity) - idleLimitOf(share);
   }
 
   *#check(shares: readonly AgentShare[]): Steps {
@@ -123,10 +141,13 @@ export class Expiry {
   }
 
   #hasExpired(actor: Actor, untilMs: number): boolean {
-    const { state, replacements, rehearsals } = this.#host;
+    const { state, clock, replacements, rehearsals } = this.#host;
     const { activeMs, agent, phase, unwritten } = actor;
     if (activeMs > untilMs || !agent.actors.has(actor) || !hasNoWork(state, actor)) return false;
-    if (phase.kind !== "idle" || unwritten > 0) return false;
+    if (phase.kind !== "idle" || unwritten > 0 || hasSchedule(agent, actor.address)) return false;
+    // Its crashes still count towards a suspension of the agent.
+    const { windowMs } = actor.revision.manifest.supervision;
+    if (actor.restartTimesMs.some((atMs) => atMs + windowMs > clock.servedMs())) return false;
     return !replacements.isPrepared(actor) && !rehearsals.keepsAwake(actor);
   }
 
@@ -193,27 +214,28 @@ export class Expiry {
         const mayWrite = (): boolean => this.#mayWrite(sleeper.address);
         if (!mayWrite()) yield mayWrite;
         // With other runs, the actor may have woken and fallen asleep again since the read.
-        if (runs === index.runs && this.#end(sleeper, timeIn(key))) continue;
+        if (runs === index.runs && this.#end(sleeper)) continue;
       }
       left ??= key;
     }
     return left;
   }
 
-  /** `activeMs` is the time in the key by which the sleeper was found. Returns false if the actor stays. */
-  #end(sleeper: IndexedSleeper, activeMs: number): boolean {
+  /** Returns false if the actor stays. */
+  #end(sleeper: IndexedSleeper): boolean {
     const { state, waker } = this.#host;
     const { address, share, head } = sleeper;
-    const isSame = Math.floor(head.activeMs) === activeMs && isStillListed(state, sleeper);
-    if (!isSame || activeMs > this.#untilMs(share) || waker.isWaking(address)) return false;
-    if (sleeper.sleepers.cohorts.get(head.cohort)!.flags & WORK) return false;
+    if (!isStillListed(state, sleeper) || waker.isWaking(address)) return false;
+    if (head.activeMs > this.#untilMs(share) || hasSchedule(share, address)) return false;
     waker.unlist(sleeper);
     this.#host.control({ kind: "expire", actor: address });
     return true;
   }
 }
 
-const WORK = TRAIT.mail | TRAIT.handlers | TRAIT.asks | TRAIT.promises | TRAIT.timers;
+function hasSchedule({ name, revision }: AgentShare, address: string): boolean {
+  return revision.manifest.schedules.some((each) => scheduledActor(name, each) === address);
+}
 
 /** During a rollout, the longer time of the two versions counts. */
 function idleLimitOf({ revision, newest }: AgentShare): number {

@@ -24,20 +24,23 @@ export class PageLoader {
   /** The actors whose first page is being read, or waits in `#read`. */
   readonly #waiting = new Map<Actor, Loaded[]>();
   readonly #read = new Queue<ReadPage>();
+  /** Pages that are not read ahead again. Only their actors' retries read them. */
+  readonly #damaged = new WeakSet<MailPage>();
 
   constructor(host: Pick<PartitionProcessor, "state" | "frames" | "ports">, readings: Readings) {
     this.#host = host;
     this.#readings = readings;
   }
 
-  /** Loads the first page of the actor's mailbox, and calls `then` in a later `step`. */
+  /** Loads the first page of the actor's mailbox, and calls `then` in a later `step`. Without `then`, it only reads ahead. */
   load(actor: Actor, then?: Loaded): void {
+    const page = actor.inbox.pages[0]!;
+    if (then === undefined && this.#damaged.has(page)) return;
     const isReading = this.#waiting.has(actor);
     const waiting = this.#waiting.getOrInsert(actor, []);
     if (then !== undefined) waiting.push(then);
     if (isReading) return;
     const { state, ports } = this.#host;
-    const page = actor.inbox.pages[0]!;
     this.#readings.run(readPage(state.images, page), (result) => {
       this.#read.push({ actor, page, result });
       ports.schedule();
@@ -61,6 +64,7 @@ export class PageLoader {
     // During the read, the page may have been copied to another pack, and the actor may have been deleted or have fallen asleep.
     if (inbox.pages[0] !== page) return undefined;
     if (result instanceof Unreadable) {
+      this.#damaged.add(page);
       ports.damaged(address, result);
       return result;
     }

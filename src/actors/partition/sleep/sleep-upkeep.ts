@@ -61,13 +61,13 @@ export interface UpkeepPorts extends BlobPorts {
 export class SleepUpkeep {
   readonly background: BackgroundWakes;
   readonly rewriter: IndexRewriter;
+  readonly expiry: Expiry;
   /** Numbers of the packs that must be emptied. No actor falls asleep with its snapshot in one of them. */
   readonly condemned = new Set<number>();
   /** False if time alone can't make the awake actors worth a batch. */
   mayFindSleepers = true;
   readonly #host: PartitionProcessor;
   readonly #ports: UpkeepPorts & RunPorts;
-  readonly #expiry: Expiry;
   /** Value of `counters.grownBytes` when actors were last chosen. */
   #grownBefore = 0;
   /** Estimated memory of the awake actors, without `grownBytes`. */
@@ -87,7 +87,7 @@ export class SleepUpkeep {
     this.#ports = { ...ports, index, packs: state.images };
     const mayWake = (): boolean =>
       this.grownBytes <= 2 * this.#bytesMax && !host.frames.isQuiescing;
-    this.#expiry = new Expiry(host, { damaged, mayWake });
+    this.expiry = new Expiry(host, { damaged, mayWake });
     this.background = new BackgroundWakes(host, {
       ...ports,
       damaged,
@@ -112,23 +112,23 @@ export class SleepUpkeep {
     host.onChange = () => {
       this.background.review();
       this.rewriter.review();
-      this.#expiry.review();
+      this.expiry.review();
     };
   }
 
   get hasWork(): boolean {
-    return this.background.hasWork || this.rewriter.hasWork || this.#expiry.hasWork;
+    return this.background.hasWork || this.rewriter.hasWork || this.expiry.hasWork;
   }
 
   get tickInMs(): number {
-    return Math.min(this.background.tickInMs, this.#expiry.tickInMs);
+    return Math.min(this.background.tickInMs, this.expiry.tickInMs);
   }
 
   /** Called in each round of the worker's loop while the partition is open. */
   step(): void {
     this.background.step();
     this.rewriter.step();
-    this.#expiry.step();
+    this.expiry.step();
   }
 
   /** The partition's share of `limits.awakeActorBytesMax`. */

@@ -491,9 +491,9 @@ export class Actor {
     return this.revision.manifest.reentrant && !this.isEnding;
   }
 
-  /** Whether the actor has destroyed itself, and has finished its handlers and HTTP calls. Its timers don't matter. */
+  /** Whether the actor has destroyed itself, and has finished its handlers and HTTP calls. Its timers don't matter. A due restore undoes the call. */
   get mayEnd(): boolean {
-    if (!this.isEnding || this.handlers.size > 0) return false;
+    if (!this.isEnding || this.handlers.size > 0 || mustRestore(this)) return false;
     if (this.asks.values().some(({ request }) => request !== undefined)) return false;
     return Iterator.from(this.answers).every(({ flags }) => (flags & FLAG_TIMER) !== 0);
   }
@@ -537,6 +537,12 @@ export class Actor {
     if (message === undefined) return answer;
     return answer.seq < message.seq ? answer : message;
   }
+}
+
+/** Counts as activity, so that the actor does not expire before the operator has retried its dead letters. */
+export function endQuarantine(actor: Actor, atMs: number): void {
+  actor.phase = IDLE;
+  actor.activeMs = Math.max(actor.activeMs, atMs);
 }
 
 /** Returns the delay before the next attempt at a message that has failed `attempts` times. */

@@ -33,7 +33,7 @@ import {
   isClientAsk,
 } from "../../message/envelope.ts";
 import { messageIdPrefix } from "../../message/message-id.ts";
-import { hasPromises, IDLE, rootOf } from "./actor.ts";
+import { backOffMs, endQuarantine, hasPromises, rootOf } from "./actor.ts";
 import type { Actor, HttpRequest, PendingAsk, PendingTimer, RootMessage } from "./actor.ts";
 import { ActorTable } from "./actor-table.ts";
 import type { AgentShare } from "./agent-share.ts";
@@ -585,11 +585,11 @@ export class PartitionState {
   }
 
   /** Counts a failed turn. Its message stays in the mailbox. */
-  turnFailed(actor: Actor, message: PendingMessage, attempts: number, atMs: number): void {
+  turnFailed(actor: Actor, message: PendingMessage, attempts: number, retryAtMs: number): void {
     message.attempts = attempts;
     message.crashMarkers = 0;
     // An actor must not expire while a bug fails all its messages.
-    actor.activeMs = atMs;
+    actor.activeMs = retryAtMs - backOffMs(actor, attempts);
     actor.agent.messagesFailed++;
     this.counters.turnsFailed++;
     countFlagFailure(actor);
@@ -611,7 +611,7 @@ export class PartitionState {
     }
     const hasBase = actor.state.size > 0 && !actor.agent.isEphemeral;
     actor.baseState = hasBase ? new Map(actor.state) : undefined;
-    if (actor.phase.kind === "quarantined") actor.phase = IDLE;
+    if (actor.phase.kind === "quarantined") endQuarantine(actor, atMs);
     actor.failedUpgrade = undefined;
     actor.revision = actor.target;
   }

@@ -227,7 +227,10 @@ export function isStuck(actor: Actor): boolean {
   if (actor.asks.size > 0 || actor.answers.length > 0) return false;
   // The actor is not stuck if it has a timer that can still fire, or a sleep without end, which the author intended. An
   // interval timer does not count while its tick is being handled, because the next tick comes only after that.
-  return actor.timers.values().every(isHandlingTick);
+  if (!actor.isEnding || !actor.revision.manifest.reentrant)
+    return actor.timers.values().every(isHandlingTick);
+  // The handlers probably await a message that no longer comes, and an interval would keep the actor from ending for ever.
+  return actor.timers.values().every(({ everyMs }) => everyMs > 0);
 }
 
 /** Returns why the handlers of a stuck actor end. */

@@ -312,6 +312,8 @@ export class Turns {
 
   /** Fails a turn that has called `destroy`, because earlier nodes could not read its entry. */
   private refuseDestroy(batch: TurnBatch, i: number): void {
+    // A turn that has called it is its actor's last one in the batch.
+    if (batch.actors[i]!.stoppedInBatch !== batch.number && batch.long[i] === undefined) return;
     const { bytes } = batch.ring;
     const effects = effectOffsets(bytes, batch.ringFrom[i], batch.ringTo[i]);
     if (!effects.some((at) => bytes[at + EFFECT_AT_KIND] === EFFECT_DESTROY)) return;

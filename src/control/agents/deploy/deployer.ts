@@ -12,7 +12,7 @@ import {
   memoryKeyOf,
   neededFeatures,
   newestRevision,
-  requireListedSockets,
+  refuseExpiryOfSockets,
   wayBetween,
 } from "../../../actors/agent/index.ts";
 import { invariant } from "../../../base/assert.ts";
@@ -222,7 +222,7 @@ export class Deployer {
       this.ports.controller.require(before, "vectors", "An agent that searches vectors");
     if (features?.includes(DESTROY_FEATURE) === true)
       this.ports.controller.require(before, "actorEnds", "An agent that calls destroy");
-    if (outcome.kind === "built") requireListedSockets(manifest, outcome.built.code.guestKind);
+    if (outcome.kind === "built") refuseExpiryOfSockets(manifest, outcome.built.code.guestKind);
     return outcome;
   }
 

@@ -329,6 +329,8 @@ export interface Actor {
   turnFrame: number;
   /** Time of its newest turn, failed turn or revert. 0 if its node has an earlier release. */
   lastActiveMs: number;
+  /** Differs between the actors that have had this address. 0 if the actor is from an earlier release. */
+  incarnation: number;
 }
 
 export interface ListActorsRequest {
@@ -442,7 +444,11 @@ export interface RevertActorRequest {
   /** Only reports what the revert would do. */
   dryRun: boolean;
   /** Makes the call fail with ACTOR_CHANGED unless this is the actor's newest turn. Such a call can be repeated safely. */
-  ifTurn?: number | undefined;
+  ifTurn?:
+    | number
+    | undefined;
+  /** The same for `Actor.incarnation`, because a later actor at the address can reach the same turn. */
+  ifIncarnation?: number | undefined;
 }
 
 export interface RevertActorResponse {
@@ -538,6 +544,7 @@ function createBaseActor(): Actor {
     upgradeWaitsFor: "",
     turnFrame: 0,
     lastActiveMs: 0,
+    incarnation: 0,
   };
 }
 
@@ -602,6 +609,9 @@ export const Actor: MessageFns<Actor> = {
     }
     if (message.lastActiveMs !== 0) {
       writer.uint32(160).int64(message.lastActiveMs);
+    }
+    if (message.incarnation !== 0) {
+      writer.uint32(168).int64(message.incarnation);
     }
     return writer;
   },
@@ -779,6 +789,14 @@ export const Actor: MessageFns<Actor> = {
             message.lastActiveMs = longToNumber(reader.int64());
             continue;
           }
+          case 21: {
+            if (tag !== 168) {
+              break;
+            }
+
+            message.incarnation = longToNumber(reader.int64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -816,6 +834,7 @@ export const Actor: MessageFns<Actor> = {
     message.upgradeWaitsFor = object.upgradeWaitsFor ?? "";
     message.turnFrame = object.turnFrame ?? 0;
     message.lastActiveMs = object.lastActiveMs ?? 0;
+    message.incarnation = object.incarnation ?? 0;
     return message;
   },
 };
@@ -1822,7 +1841,7 @@ export const ResetActorResponse: MessageFns<ResetActorResponse> = {
 };
 
 function createBaseRevertActorRequest(): RevertActorRequest {
-  return { address: "", to: undefined, dryRun: false, ifTurn: undefined };
+  return { address: "", to: undefined, dryRun: false, ifTurn: undefined, ifIncarnation: undefined };
 }
 
 export const RevertActorRequest: MessageFns<RevertActorRequest> = {
@@ -1838,6 +1857,9 @@ export const RevertActorRequest: MessageFns<RevertActorRequest> = {
     }
     if (message.ifTurn !== undefined) {
       writer.uint32(32).int64(message.ifTurn);
+    }
+    if (message.ifIncarnation !== undefined) {
+      writer.uint32(40).int64(message.ifIncarnation);
     }
     return writer;
   },
@@ -1887,6 +1909,14 @@ export const RevertActorRequest: MessageFns<RevertActorRequest> = {
             message.ifTurn = longToNumber(reader.int64());
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.ifIncarnation = longToNumber(reader.int64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1908,6 +1938,7 @@ export const RevertActorRequest: MessageFns<RevertActorRequest> = {
     message.to = (object.to !== undefined && object.to !== null) ? PastPoint.fromPartial(object.to) : undefined;
     message.dryRun = object.dryRun ?? false;
     message.ifTurn = object.ifTurn ?? undefined;
+    message.ifIncarnation = object.ifIncarnation ?? undefined;
     return message;
   },
 };

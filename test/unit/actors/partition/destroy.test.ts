@@ -125,3 +125,17 @@ test("below cluster version 9 the turn fails, and the actor stays", () => {
   expect(driver.ask(ANNA, "destroy")).toMatchObject({ code: "CLUSTER_VERSION_TOO_OLD" });
   expect(driver.ask(ANNA, "count 0")?.text).toBe("5");
 });
+
+test("a rollback that restores the actor cancels its destroy", () => {
+  const driver = shard();
+  driver.ask(ANNA, "count 5");
+  const [revision] = driver.announce([{ name: "probe", wasm: Uint8Array.from(wasm) }]);
+  const deploy = { kind: "deploy", agent: "default/probe", resetMemory: false } as const;
+  driver.control({ ...deploy, revision: revision!, generation: 2, atMs: driver.nowMs });
+  expect(driver.ask(ANNA, "count 100")?.text).toBe("105");
+  driver.ask(ANNA, "destroy-wait 1 1000");
+  driver.control({ ...deploy, revision: 1, generation: 3, restore: true, atMs: driver.nowMs });
+  pass(driver, 1000);
+  expect(driver.ask(ANNA, "count 0")?.text).toBe("5");
+  expectSameAsLog(driver);
+});

@@ -269,8 +269,8 @@ test("a deletion by prefix is refused while too many deletions wait for their er
     storage: {},
     nowMs: () => 0,
     clusterVersion: () => 9,
-    actors: { list: () => Promise.resolve({ items: [{ address: "default/notes/a" }] }) },
-    tombstones: { read: () => Promise.resolve({ tombstones: { size: 1_000_000 } }) },
+    partitions: { page: () => Promise.resolve({ items: ["default/notes/a"] }) },
+    tombstones: { read: () => Promise.resolve({ tombstones: { size: 200_000 } }) },
   } as unknown as ErasurePorts;
   const deletion = { namespace: "default", agent: "notes", keyPrefix: "a", isDryRun: false };
   await expect(new Erasure(ports).deleteActors(deletion, { pageSize: 1 })).rejects.toMatchObject({

@@ -98,12 +98,37 @@ test("a failed turn counts as activity", () => {
   expect([shareOf(driver).actors, lettersIn(driver).length]).toEqual([0, 1]);
 });
 
-test("a quarantined actor does not expire", () => {
+test("a quarantined actor does not expire, nor right after its release", () => {
   const driver = shard();
   driver.ask(ANNA, "count 5");
   driver.control({ kind: "hold", actor: ANNA, code: "AGENT_FAILED", reason: "" });
   pass(driver, 2 * DAY_MS);
+  driver.control({ kind: "release", actor: ANNA });
+  pass(driver, DAY_MS - 1);
   expect(shareOf(driver).actors).toBe(1);
+});
+
+test.for(PLACES)("the actor of a schedule that is %s does not expire", ([, place]) => {
+  const driver = shard("schedules: [{name: yearly, cron: '0 0 1 1 *', key: anna}]");
+  for (const address of [ANNA, BEN]) driver.ask(address, "count 5");
+  place(driver);
+  pass(driver, 2 * DAY_MS);
+  expect([ANNA, BEN].map((each) => infoOf(driver, each)?.turns)).toEqual([1, undefined]);
+});
+
+test("a backlog in the NATS stream delays expiry by its age", () => {
+  const driver = shard();
+  const storedS = Math.floor(driver.nowMs / 1000);
+  driver.ask(ANNA, "count 5");
+  driver.nowMs += 2 * DAY_MS;
+  driver.restart();
+  for (const n of numbers(30)) {
+    driver.stream(n + 1, BEN, "count 1", { id: `id-${n}`, storedS });
+    pass(driver, 5000);
+  }
+  expect(infoOf(driver, ANNA)).toBeDefined();
+  pass(driver, MINUTE_MS);
+  expect(infoOf(driver, ANNA)).toBeUndefined();
 });
 
 test.for<[string, (driver: ShardDriver) => void]>([
@@ -113,6 +138,14 @@ test.for<[string, (driver: ShardDriver) => void]>([
       driver.control({ kind: "suspend", agent: AGENT, reason: "" });
       pass(driver, 2 * DAY_MS);
       driver.control({ kind: "resume", agent: AGENT });
+    },
+  ],
+  [
+    "a full log",
+    (driver) => {
+      driver.handle({ kind: "pause", partition: 0 });
+      pass(driver, 2 * DAY_MS);
+      driver.handle({ kind: "resume", partition: 0 });
     },
   ],
   [
@@ -199,9 +232,8 @@ test("an expired sleeper makes space in the quota at once", () => {
   expect(driver.ask(ANNA, "count 1")?.text).toBe("1");
 });
 
-test.for(numbers(8))(
-  "a message that meets the expiry after %i steps is handled once, by the old or by a new actor",
-  (steps) => {
+test("a message that meets the expiry at any step is handled once, by the old or by a new actor", () => {
+  const replies = numbers(20).map((steps) => {
     const driver = shard();
     driver.ask(ANNA, "count 5");
     driver.ask(ANNA, `put key ${"x".repeat(5000)}`);
@@ -211,13 +243,14 @@ test.for(numbers(8))(
     driver.handle({ kind: "request-checkpoint", partition: 0 });
     for (let i = 0; i < steps; i++) driver.step();
     const reply = driver.ask(ANNA, "count 1")?.text;
-    expect(["1", "6"]).toContain(reply);
     driver.restart();
     expect(driver.ask(ANNA, "count 0")?.text).toBe(reply);
     expect(driver.ask(ANNA, "list key")?.text).toBe(reply === "6" ? "key" : "");
     expectSameAsLog(driver);
-  },
-);
+    return reply;
+  });
+  expect(new Set(replies)).toEqual(new Set(["6", "1"]));
+});
 
 test("a sleeper that a message is waking does not expire", () => {
   const driver = shard();
