@@ -42,6 +42,7 @@ export {
   RECOVERED_RECORD,
   RESTORING_RECORD,
   type Storage,
+  type StorageSpace,
   type StoredRecord,
   type Stores,
 } from "./port.ts";

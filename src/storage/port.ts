@@ -292,6 +292,11 @@ export interface Storage {
   /** Free bytes of the file system that holds the data. Infinity if the engine can't tell. */
   bytesFree(): Promise<number>;
   /**
+   * Measures the storage. The kernel calls it every second, so it must not read all blobs. The sizes may lag, above all after a start.
+   * Rejects with STORAGE_UNAVAILABLE if the servers don't answer.
+   */
+  space(): Promise<StorageSpace>;
+  /**
    * Returns the names of the servers whose copy of the data is missing or incomplete. Empty if the engine keeps no copies.
    * Rejects with STORAGE_UNAVAILABLE if the servers don't answer or have no majority.
    */
@@ -303,6 +308,17 @@ export interface Storage {
   readonly requireClusterVersion?: (version: number) => Promise<void>;
   /** Finishes writes in flight, marks the stop as clean and releases the lock on the data. */
   close(): Promise<void>;
+}
+
+export interface StorageSpace {
+  /** Size of one copy of the log, the blobs and the records. */
+  readonly bytes: number;
+  /** The log's part of `bytes`. */
+  readonly logBytes: number;
+  /** Bytes that can still be stored. Infinity if the engine knows no bound. */
+  readonly bytesFree: number;
+  /** The source of `bytesFree`: the file system, the limit of the NATS account, or the maximum size of the blob stream. */
+  readonly boundBy: "disk" | "account" | "stream";
 }
 
 export type Stores = Pick<Storage, "log" | "blobs" | "records">;

@@ -67,6 +67,7 @@ export class StorageHold {
         delete: (sha256, position) => this.#delete(sha256, position),
       },
       bytesFree: () => inner.bytesFree(),
+      space: () => inner.space(),
       incompleteCopies: () => inner.incompleteCopies(),
       close: () => inner.close(),
     };

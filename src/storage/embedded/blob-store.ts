@@ -7,6 +7,7 @@
 import { CaxtonError } from "../../base/errors.ts";
 import { BlobPuts, checkHash, hashOf, isHash } from "../blob-puts.ts";
 import type { Blobs } from "../port.ts";
+import { BlobSizes } from "./blob-sizes.ts";
 import {
   errorCodeOf,
   type FileSystem,
@@ -29,13 +30,22 @@ export class EmbeddedBlobs implements Blobs {
   /** Subfolders whose names are known to be durable. */
   readonly #directories = new Set<string>();
   readonly #puts: BlobPuts;
+  readonly #sizes: BlobSizes;
 
   constructor(files: FileSystem, directory: string, gate: WriteGate) {
     this.#files = files;
     this.#open = new OpenBlobs(files);
     this.#gate = gate;
     this.#directory = directory;
-    this.#puts = new BlobPuts(gate, (sha256, content) => this.#write(sha256, content));
+    this.#sizes = new BlobSizes(files, directory);
+    this.#puts = new BlobPuts(gate, (sha256, content) =>
+      this.#sizes.track(sha256, () => this.#write(sha256, content)),
+    );
+  }
+
+  /** Returns the size of all blobs. It is too low until the files of earlier runs are counted, which the first call begins. */
+  bytes(): number {
+    return this.#sizes.read();
   }
 
   put(content: Uint8Array): Promise<string> {
@@ -83,27 +93,34 @@ export class EmbeddedBlobs implements Blobs {
 
   async delete(sha256: string): Promise<void> {
     const path = this.#path(sha256);
-    this.#open.forget(path);
-    await ifPresent(this.#files.unlink(path));
+    const unlink = async (): Promise<number> => {
+      const bytes = await this.#files.sizeOf(path);
+      this.#open.forget(path);
+      await this.#files.unlink(path);
+      return -bytes;
+    };
+    await ifPresent(this.#sizes.track(sha256, unlink));
   }
 
   /** Resolves when the writes in flight have ended. */
   async close(): Promise<void> {
     this.#open.closeAll();
-    await this.#puts.idle();
+    await Promise.all([this.#puts.idle(), this.#sizes.close()]);
   }
 
-  async #write(sha256: string, content: Uint8Array): Promise<void> {
+  /** Resolves with the number of bytes that the blob has added. */
+  async #write(sha256: string, content: Uint8Array): Promise<number> {
     const directory = `${this.#directory}/${sha256.slice(0, 2)}`;
     try {
       await this.#makeDirectory(directory);
       if (await this.#files.exists(this.#path(sha256))) {
         // Syncs the folder although the blob exists: after a crash, the name of its file may not be durable yet.
         await this.#files.syncDirectory(directory);
-        return;
+        return 0;
       }
       const temporary = `${this.#directory}/${TEMPORARY}/${sha256}`;
       await writeFileDurably(this.#files, { directory, name: sha256, temporary }, content);
+      return content.length;
     } catch (error) {
       if (isDiskFull(error)) throw fullFileSystem(this.#directory, error);
       throw this.#gate.fail(error);

@@ -19,6 +19,7 @@ export interface FileSystem {
   open(path: string, flags: OpenFlags): Promise<number>;
   close(fd: number): Promise<void>;
   size(fd: number): Promise<number>;
+  sizeOf(path: string): Promise<number>;
   /**
    * Fills `into` from the file. Returns the number of bytes read, which is smaller than `into` only at the end of the
    * file.
@@ -69,6 +70,7 @@ export const nodeFileSystem: FileSystem = {
     calls.open(path, flags === "durable" || flags === "direct" ? FLAGS[flags] : flags, 0o600),
   close: (fd) => calls.close(fd),
   size: async (fd) => (await calls.fstat(fd)).size,
+  sizeOf: async (path) => (await calls.stat(path)).size,
   async read(fd, into, position) {
     let done = 0;
     while (done < into.length) {

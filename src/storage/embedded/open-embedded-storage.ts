@@ -5,7 +5,7 @@
 import { statfs } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { CaxtonError, invalidConfig } from "../../base/errors.ts";
-import type { Storage } from "../port.ts";
+import type { Storage, StorageSpace } from "../port.ts";
 import { EmbeddedBlobs, removeUnfinishedBlobs } from "./blob-store.ts";
 import { COMMIT_ALIGN_BYTES, commitHeadBytes } from "./commit-codec.ts";
 import {
@@ -19,7 +19,7 @@ import {
 import { sectorFlags } from "./direct-io.ts";
 import { lockDirectory } from "./directory-lock.ts";
 import { EmbeddedLog } from "./embedded-log.ts";
-import { directoryError, type FileSystem, nodeFileSystem } from "./file-system.ts";
+import { directoryError, type FileSystem, ifPresent, nodeFileSystem } from "./file-system.ts";
 import { createLogFiles, openLogFiles } from "./log-files.ts";
 import { corruptLog, type RecoveredLog, recoverLog } from "./log-recovery.ts";
 import { EmbeddedRecords } from "./record-store.ts";
@@ -190,10 +190,8 @@ async function openData(
         finish: () => log.scrub().then(() => records.scrub()),
       },
       incompleteCopies: () => Promise.resolve([]),
-      bytesFree: async () => {
-        const { bavail, bsize } = await statfs(directory);
-        return bavail * bsize;
-      },
+      bytesFree: () => bytesFreeIn(directory),
+      space: () => measure(settings, log.usage().bytes, blobs.bytes()),
       close: () => (closing ??= close()),
     };
   } catch (error) {
@@ -217,6 +215,23 @@ async function wasStoppedCleanly(
   const path = `${logDirectory(directory)}/${segmentName(torn?.segment ?? end.segment)}`;
   const what = `the server stopped at commit ${mark.commit}, the log ends at ${end.commit}`;
   throw corruptLog(path, torn?.from ?? end.position, what);
+}
+
+async function bytesFreeIn(directory: string): Promise<number> {
+  const { bavail, bsize } = await statfs(directory);
+  return bavail * bsize;
+}
+
+async function measure(
+  { files, directory }: Settings,
+  logBytes: number,
+  blobBytes: number,
+): Promise<StorageSpace> {
+  let bytes = logBytes + blobBytes;
+  for (const path of [recordsPath(directory), `${recordsPath(directory)}-wal`]) {
+    bytes += (await ifPresent(files.sizeOf(path))) ?? 0;
+  }
+  return { bytes, logBytes, bytesFree: await bytesFreeIn(directory), boundBy: "disk" };
 }
 
 function frameBytesMaxOf(segmentBytes: number): number {

@@ -20,6 +20,7 @@ import { type LogOptions, openLog } from "./log/open-log.ts";
 import { JetStreamRecords } from "./records/record-store.ts";
 import type { DiskSpace } from "./client/disk-space.ts";
 import { jetStreamScrubber } from "./scrubber.ts";
+import { SpaceMeter } from "./space-meter.ts";
 import { publishUntilAcked } from "./client/publisher.ts";
 
 const CLEAN = "clean";
@@ -178,6 +179,7 @@ async function openEngine(engine: EngineOptions, durability: Durability): Promis
   };
   let closing: Promise<void> | undefined;
   let listed = streams;
+  const meter = new SpaceMeter(api, layout);
   return {
     engine: "jetstream",
     durability,
@@ -187,6 +189,7 @@ async function openEngine(engine: EngineOptions, durability: Durability): Promis
     opening: { clean, created, tornBytesCut: 0 },
     scrubber: jetStreamScrubber({ api, subjects, partitions: layout.partitions, blobs }),
     bytesFree: () => Promise.resolve(api.link.space.bytesFree()),
+    space: () => meter.measure(),
     incompleteCopies: async () => {
       if (hasAddedReplicas === undefined) return incompleteCopies(api, streams);
       // The streams work while the server that lists them is being elected.

@@ -403,6 +403,30 @@ function recordsContract(current: () => Storage, reopen: () => Promise<Storage>)
 }
 
 function blobsContract(current: () => Storage, reopen: () => Promise<Storage>): void {
+  test("the size of the storage follows its blobs and records, also after a restart", async () => {
+    const contentBytes = 500_000;
+    const expectStored = (storage: Storage, contents: number): Promise<void> =>
+      expect
+        .poll(async () => {
+          const space = await storage.space();
+          return Math.round((space.bytes - space.logBytes) / contentBytes);
+        })
+        .toBe(contents);
+    const { blobs } = current();
+    await expectStored(current(), 0);
+    const hashes = [1, 2, 2].map((fill) => blobs.put(new Uint8Array(contentBytes).fill(fill)));
+    const [first] = await Promise.all(hashes);
+    await blobs.put(new Uint8Array(contentBytes).fill(1));
+    await expectStored(current(), 2);
+    const storage = await reopen();
+    await expectStored(storage, 2);
+    for (let i = 0; i < 2; i++) await storage.blobs.delete(first!);
+    await expectStored(storage, 1);
+    for (let i = 0; i < 10; i++)
+      await storage.records.put(`k${i}`, new Uint8Array(contentBytes / 10), 0);
+    await expectStored(storage, 2);
+  });
+
   const content = frameOf("blob", 300_000);
   const sha256 = createHash("sha256").update(content).digest("hex");
 

@@ -134,6 +134,7 @@ export function failingFileSystem(verdict: (call: Call) => Error | undefined): F
       }),
     close: (fd) => call("close", pathOf(fd), () => real.close(fd)),
     size: (fd) => call("size", pathOf(fd), () => real.size(fd)),
+    sizeOf: (path) => call("sizeOf", path, () => real.sizeOf(path)),
     read: (fd, into, at) => call("read", pathOf(fd), () => real.read(fd, into, at)),
     write: (fd, bytes, at) => call("write", pathOf(fd), () => real.write(fd, bytes, at)),
     writeDurably: (fd, bytes, at) =>

@@ -85,6 +85,16 @@ export interface StreamInfo {
   readonly ts: string;
 }
 
+interface AccountUsage {
+  readonly storage: number;
+  readonly limits: { readonly max_storage: number };
+}
+
+export interface AccountInfo extends AccountUsage {
+  /** Set if the account has limits for each number of replicas, with keys such as "R3". */
+  readonly tiers?: Readonly<Record<string, AccountUsage>>;
+}
+
 export interface StoredMessage {
   readonly subject: string;
   readonly streamSequence: number;
@@ -140,6 +150,10 @@ export class JetStreamApi {
   /** Closes the link. The connection stays open. */
   [Symbol.dispose](): void {
     this.link.close();
+  }
+
+  async accountInfo(): Promise<AccountInfo> {
+    return this.#call<AccountInfo & ApiResponse>("INFO", undefined, {});
   }
 
   async streamInfo(stream: string): Promise<StreamInfo> {

@@ -1,0 +1,36 @@
+import { jetstreamManager } from "@nats-io/jetstream";
+import { expect, test } from "vitest";
+import { bytesFreeIn } from "../../../../src/storage/jetstream/space-meter.ts";
+import { newCluster, openJetStream, serverForFile } from "./support.ts";
+
+const { connection } = await serverForFile({ storeBytesMax: 256 * 1024 * 1024 });
+
+test("knows no free space without a limit, and otherwise that of the blob stream", async () => {
+  const cluster = newCluster();
+  const storage = await openJetStream(connection, { cluster });
+  expect((await storage.space()).bytesFree).toBe(Infinity);
+  const { streams } = await jetstreamManager(connection);
+  await streams.update(`CAXTON_${cluster}_BLOBS`, { max_bytes: 1_000_000 });
+  await storage.blobs.put(new Uint8Array(600_000));
+  const { bytesFree, boundBy } = await storage.space();
+  expect([Math.round(bytesFree / 10_000), boundBy]).toEqual([40, "stream"]);
+});
+
+test("counts the frames that another node has appended", async () => {
+  const options = { cluster: newCluster(), hasSeveralNodes: true, partitions: 4 };
+  const [own, other] = [
+    await openJetStream(connection, options),
+    await openJetStream(connection, options),
+  ];
+  expect((await own.space()).logBytes).toBe(0);
+  await other.log.append(3, 0, new Uint8Array(10_000), 1);
+  await expect.poll(async () => (await own.space()).logBytes).toBeGreaterThan(10_000);
+});
+
+test("divides the free space of an account by the replicas", () => {
+  const usage = { storage: 300, limits: { max_storage: 900 } };
+  expect(bytesFreeIn(usage, 3)).toBe(200);
+  expect(bytesFreeIn({ storage: 300, limits: { max_storage: 0 }, tiers: { R3: usage } }, 3)).toBe(
+    800,
+  );
+});
