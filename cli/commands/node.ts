@@ -35,6 +35,7 @@ const PARTITION_COLUMNS: readonly Column<PartitionStatus & { readonly node: stri
   { title: "EPOCH", value: (partition) => partition.epoch },
   { title: "FRAME", value: (partition) => partition.frame },
   { title: "ACTORS", value: (partition) => partition.actors },
+  { title: "ASLEEP", value: (partition) => partition.sleepingActors },
   { title: "PENDING", value: (partition) => partition.pendingMessages },
   { title: "DEAD-LETTERS", value: (partition) => partition.deadLetters },
   { title: "TURNS", value: (partition) => partition.turns },
@@ -130,10 +131,12 @@ function readyText(status: NodeStatus): string {
 
 function storageText({ storage }: NodeStatus): string {
   if (storage === undefined) return "";
-  const { engine, directory, bytes, bytesMax, full } = storage;
+  const { engine, directory, bytes, bytesMax, logBytes, logBytesMax, full } = storage;
   const { durability, durabilityVerified } = storage;
   const profile = `${durability}${durabilityVerified ? "" : " (unverified)"}`;
-  return `${engine} ${directory}, ${profile}, ${bytes} of ${bytesMax} bytes${full ? ", FULL" : ""}`;
+  const all = bytesMax === 0 ? `${bytes} bytes` : `${bytes} of ${bytesMax} bytes`;
+  const log = logBytesMax === 0 ? "" : `, log ${logBytes} of ${logBytesMax}`;
+  return `${engine} ${directory}, ${profile}, ${all}${log}${full ? ", FULL" : ""}`;
 }
 
 function historyText({ history }: NodeStatus): string {

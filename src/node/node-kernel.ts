@@ -198,6 +198,7 @@ export function createKernel(
     pool,
     partitions: own,
     health,
+    growth: runtime.growth,
     cluster,
   });
   const slowTurns = new SlowTurns(log, systemClock);

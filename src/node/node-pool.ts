@@ -3,6 +3,7 @@ import { systemClock } from "../base/clock.ts";
 import { supports } from "../base/cluster-version.ts";
 import { systemScheduler } from "../base/scheduler.ts";
 import type { Tasks } from "../base/tasks.ts";
+import { trimHeap } from "../base/trim-heap.ts";
 import {
   repeatUntil,
   type Storage,
@@ -23,6 +24,7 @@ import type { Inspector } from "../history/index.ts";
 import { openInspector } from "./node-inspector.ts";
 import { type KernelData, type KernelOptions, retentionOf } from "./kernel-options.ts";
 import {
+  GrowthGuard,
   MemoryWatch,
   NodeHealth,
   residentBytes,
@@ -55,6 +57,7 @@ interface NodePool {
   readonly pool: WorkerPool;
   readonly health: NodeHealth;
   readonly memory: MemoryWatch;
+  readonly growth: GrowthGuard;
   readonly blobs: WorkerBlobs;
   /** The node's storage, wrapped to retry calls while the storage servers are unreachable. */
   readonly storage: Storage;
@@ -74,7 +77,7 @@ export function createPool(options: KernelOptions, data: KernelData, inputs: Poo
   } = options;
   const { registry, identity } = data;
   const { tasks, availability, appender, events, outputs, listener } = inputs;
-  const later = new Late<Pick<NodePool, "pool" | "health">>();
+  const later = new Late<Pick<NodePool, "pool" | "health" | "growth">>();
 
   const memory = new MemoryWatch({
     bytesMax: config.limits.memoryBytesMax,
@@ -85,6 +88,7 @@ export function createPool(options: KernelOptions, data: KernelData, inputs: Poo
       inputs.relieve();
     },
     collectGarbage: () => globalThis.gc?.(),
+    trim: trimHeap,
   });
 
   const { url } = config.backup;
@@ -111,6 +115,8 @@ export function createPool(options: KernelOptions, data: KernelData, inputs: Poo
   const storage: Storage = {
     ...retrying,
     blobs: archiver?.guard(retrying.blobs) ?? retrying.blobs,
+    // Keeps the history out of the space that the node has in reserve.
+    bytesFree: async () => Math.min(await retrying.bytesFree(), later.get().growth.spareBytes),
     log: {
       ...retrying.log,
       usage: (partitions = later.get().pool.owned) => retrying.log.usage(partitions),
@@ -187,6 +193,7 @@ export function createPool(options: KernelOptions, data: KernelData, inputs: Poo
     failed: (error) => listener.get().failed(error),
   });
   const health = new NodeHealth({ availability, appender, pool, memory, events });
-  later.set({ pool, health });
-  return { pool, health, memory, blobs, storage, archiver, excerptReader };
+  const growth = new GrowthGuard({ config, log, storage, memory, pool });
+  later.set({ pool, health, growth });
+  return { pool, health, memory, growth, blobs, storage, archiver, excerptReader };
 }

@@ -14,6 +14,7 @@ import type { KernelData, KernelOptions } from "./kernel-options.ts";
 import {
   ClockWatch,
   type Cluster,
+  type GrowthGuard,
   HttpRequests,
   IngressRouter,
   LocalPartitions,
@@ -42,6 +43,7 @@ export interface Runtime {
   readonly archiver: Archiver | undefined;
   readonly pool: WorkerPool;
   readonly health: NodeHealth;
+  readonly growth: GrowthGuard;
   readonly announcer: AgentAnnouncer;
   readonly secrets: SecretStore;
   readonly own: LocalPartitions;
@@ -85,7 +87,7 @@ export function createRuntime(
   });
   const listener = new Late<PoolListener & { agentChanged(partition: number): void }>();
   const inputs = { tasks, availability, appender, events, outputs, listener, relieve };
-  const { pool, health, memory, archiver, excerptReader, ...stored } = createPool(
+  const { pool, health, memory, growth, archiver, excerptReader, ...stored } = createPool(
     options,
     data,
     inputs,
@@ -237,6 +239,7 @@ export function createRuntime(
     archiver,
     pool,
     health,
+    growth,
     announcer,
     secrets,
     own,
@@ -252,6 +255,7 @@ export function createRuntime(
       secrets.start(tasks);
       pool.threads.start();
       if (cluster instanceof SingleNode) await Promise.race([cluster.start(), failing.promise]);
+      growth.start(tasks);
       archiver?.start();
     },
     runSchedules: () => void pool.watch(followSchedules),

@@ -669,8 +669,10 @@ type PartitionStatus struct {
 	TurnsReplayed int64 `protobuf:"varint,11,opt,name=turns_replayed,json=turnsReplayed,proto3" json:"turns_replayed,omitempty"`
 	// Unhandled messages that the partition had when it was recovered.
 	RecoveredPending int64 `protobuf:"varint,12,opt,name=recovered_pending,json=recoveredPending,proto3" json:"recovered_pending,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The part of actors that is asleep.
+	SleepingActors int64 `protobuf:"varint,13,opt,name=sleeping_actors,json=sleepingActors,proto3" json:"sleeping_actors,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *PartitionStatus) Reset() {
@@ -787,23 +789,36 @@ func (x *PartitionStatus) GetRecoveredPending() int64 {
 	return 0
 }
 
+func (x *PartitionStatus) GetSleepingActors() int64 {
+	if x != nil {
+		return x.SleepingActors
+	}
+	return 0
+}
+
 type StorageStatus struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Engine    string                 `protobuf:"bytes,1,opt,name=engine,proto3" json:"engine,omitempty"`
 	Directory string                 `protobuf:"bytes,2,opt,name=directory,proto3" json:"directory,omitempty"`
-	Bytes     int64                  `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	BytesMax  int64                  `protobuf:"varint,4,opt,name=bytes_max,json=bytesMax,proto3" json:"bytes_max,omitempty"`
-	Fsyncs    int64                  `protobuf:"varint,5,opt,name=fsyncs,proto3" json:"fsyncs,omitempty"`
-	Commits   int64                  `protobuf:"varint,6,opt,name=commits,proto3" json:"commits,omitempty"`
-	Full      bool                   `protobuf:"varint,7,opt,name=full,proto3" json:"full,omitempty"`
+	// Size of one copy of the log, the snapshots, the checkpoints, the code and the records.
+	Bytes int64 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// bytes plus the free space. 0 if the node can't see the free space of its NATS servers.
+	BytesMax int64 `protobuf:"varint,4,opt,name=bytes_max,json=bytesMax,proto3" json:"bytes_max,omitempty"`
+	Fsyncs   int64 `protobuf:"varint,5,opt,name=fsyncs,proto3" json:"fsyncs,omitempty"`
+	Commits  int64 `protobuf:"varint,6,opt,name=commits,proto3" json:"commits,omitempty"`
+	Full     bool  `protobuf:"varint,7,opt,name=full,proto3" json:"full,omitempty"`
 	// The node was last stopped cleanly.
 	CleanStart bool `protobuf:"varint,8,opt,name=clean_start,json=cleanStart,proto3" json:"clean_start,omitempty"`
 	// durable: a message is on disk before it is acknowledged. fast: shortly after, so a power failure can lose it.
 	Durability string `protobuf:"bytes,9,opt,name=durability,proto3" json:"durability,omitempty"`
 	// False if the node can't check that the storage servers are configured that way.
 	DurabilityVerified bool `protobuf:"varint,10,opt,name=durability_verified,json=durabilityVerified,proto3" json:"durability_verified,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The log's part of bytes.
+	LogBytes int64 `protobuf:"varint,11,opt,name=log_bytes,json=logBytes,proto3" json:"log_bytes,omitempty"`
+	// The setting storage.sizeBytesMax, or log_bytes plus the free space if that is less.
+	LogBytesMax   int64 `protobuf:"varint,12,opt,name=log_bytes_max,json=logBytesMax,proto3" json:"log_bytes_max,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StorageStatus) Reset() {
@@ -904,6 +919,20 @@ func (x *StorageStatus) GetDurabilityVerified() bool {
 		return x.DurabilityVerified
 	}
 	return false
+}
+
+func (x *StorageStatus) GetLogBytes() int64 {
+	if x != nil {
+		return x.LogBytes
+	}
+	return 0
+}
+
+func (x *StorageStatus) GetLogBytesMax() int64 {
+	if x != nil {
+		return x.LogBytesMax
+	}
+	return 0
 }
 
 type GetConfigRequest struct {
@@ -1933,7 +1962,7 @@ const file_caxton_v1_node_proto_rawDesc = "" +
 	"\x0eCgroupPressure\x12\x1a\n" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x14\n" +
 	"\x05share\x18\x02 \x01(\x01R\x05share\x12\x18\n" +
-	"\aseconds\x18\x03 \x01(\x01R\aseconds\"\xfc\x02\n" +
+	"\aseconds\x18\x03 \x01(\x01R\aseconds\"\xa5\x03\n" +
 	"\x0fPartitionStatus\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06worker\x18\x02 \x01(\rR\x06worker\x12\x14\n" +
@@ -1947,7 +1976,8 @@ const file_caxton_v1_node_proto_rawDesc = "" +
 	"\fturns_failed\x18\n" +
 	" \x01(\x03R\vturnsFailed\x12%\n" +
 	"\x0eturns_replayed\x18\v \x01(\x03R\rturnsReplayed\x12+\n" +
-	"\x11recovered_pending\x18\f \x01(\x03R\x10recoveredPending\"\xb0\x02\n" +
+	"\x11recovered_pending\x18\f \x01(\x03R\x10recoveredPending\x12'\n" +
+	"\x0fsleeping_actors\x18\r \x01(\x03R\x0esleepingActors\"\xf1\x02\n" +
 	"\rStorageStatus\x12\x16\n" +
 	"\x06engine\x18\x01 \x01(\tR\x06engine\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x12\x14\n" +
@@ -1962,7 +1992,9 @@ const file_caxton_v1_node_proto_rawDesc = "" +
 	"durability\x18\t \x01(\tR\n" +
 	"durability\x12/\n" +
 	"\x13durability_verified\x18\n" +
-	" \x01(\bR\x12durabilityVerified\"\x12\n" +
+	" \x01(\bR\x12durabilityVerified\x12\x1b\n" +
+	"\tlog_bytes\x18\v \x01(\x03R\blogBytes\x12\"\n" +
+	"\rlog_bytes_max\x18\f \x01(\x03R\vlogBytesMax\"\x12\n" +
 	"\x10GetConfigRequest\"C\n" +
 	"\x11GetConfigResponse\x12.\n" +
 	"\bsettings\x18\x01 \x03(\v2\x12.caxton.v1.SettingR\bsettings\"i\n" +

@@ -10,6 +10,8 @@ export interface NodeCounts {
   readonly deadLettersAdded: number;
   /** Number of dead letters that were deleted because there were too many. */
   readonly deadLettersEvicted: number;
+  /** Number of times that a sleeping actor was read back into memory. */
+  readonly wakes: number;
 }
 
 export interface Distribution {

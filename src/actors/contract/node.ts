@@ -23,6 +23,12 @@ export interface PartitionStatus {
   readonly epoch: number;
   readonly frame: number;
   readonly actors: number;
+  /** The part of `actors` that is asleep. Nodes of earlier releases omit this field and the next two. */
+  readonly sleepingActors?: number;
+  /** Estimated memory of the awake durable actors, without their WebAssembly memory. */
+  readonly awakeBytes?: number;
+  /** Stored size of the index of the sleeping actors. */
+  readonly indexBytes?: number;
   readonly pendingMessages: number;
   readonly deadLetters: number;
   readonly turns: number;
@@ -54,6 +60,14 @@ export interface ProcessStatus {
   readonly cgroups?: readonly CgroupUsage[] | undefined;
 }
 
+export interface Shortages {
+  readonly isStorageScarce: boolean;
+  /** Also true while memory is full. */
+  readonly isMemoryScarce: boolean;
+  readonly isMemoryFull: boolean;
+  readonly refusesGrowth: boolean;
+}
+
 export interface NodeStatus {
   readonly nodeId: string;
   readonly version: string;
@@ -65,6 +79,7 @@ export interface NodeStatus {
   /** Missing for nodes of earlier releases. */
   readonly peaks?: ProcessPeaks;
   readonly history?: HistoryUsage;
+  readonly shortages?: Shortages;
   /** Set while the server is paused after a restore. */
   readonly pause?: Pause | undefined;
   readonly workers: number;
@@ -73,8 +88,13 @@ export interface NodeStatus {
   readonly storage: {
     readonly engine: string;
     readonly directory: string;
+    /** Size of the log, the blobs and the records. */
     readonly bytes: number;
+    /** `bytes` plus the free space. 0 if the free space is unknown. */
     readonly bytesMax: number;
+    /** Nodes of earlier releases count only the log, and report it as `bytes` and `bytesMax`. */
+    readonly logBytes?: number;
+    readonly logBytesMax?: number;
     readonly fsyncs: number;
     readonly commits: number;
     readonly full: boolean;

@@ -135,6 +135,7 @@ export class PartitionProcessor {
       frames: totals.frames - recovered.frames,
       deadLettersAdded: totals.deadLettersAdded - recovered.deadLettersAdded,
       deadLettersEvicted: totals.deadLettersEvicted - recovered.deadLettersEvicted,
+      wakes: totals.wakes,
     };
   }
 
@@ -148,6 +149,7 @@ export class PartitionProcessor {
       frames: this.frames.committedFrameNo,
       deadLettersAdded: deadLetters.added,
       deadLettersEvicted: deadLetters.evicted,
+      wakes: this.waker.woken,
     };
   }
 

@@ -10,6 +10,7 @@ import type { ErrorCode } from "../../base/errors.ts";
 import type { ReadingKind } from "./actor-queries.ts";
 import { selects, statusOf, upgradeWaitsFor } from "./actor-views.ts";
 import { hasUnfinishedRun } from "./apply-schedule.ts";
+import { indexBytesOf } from "./footprint.ts";
 import { futileRetryRefusal } from "./intake/retry-admission.ts";
 import { retryRefusal } from "./mail/over-quota.ts";
 import { type StandIn, standInsOf } from "./sleep/stand-ins.ts";
@@ -40,6 +41,7 @@ export const OUTDATED_EXAMPLES_MAX = 3;
 export type WorkerQueryKind =
   | Exclude<CommandKind, "timed-out">
   | "blobs"
+  | "footprint"
   | "quota-use"
   | "rehearse"
   | "renewal-obstacles"
@@ -249,6 +251,9 @@ function partitionCounts(processor: PartitionProcessor): PartitionCounts {
     epoch: processor.frames.epoch,
     frame: processor.frames.committedFrameNo,
     actors: state.actors.size + state.sleepers.count,
+    sleepingActors: state.sleepers.count,
+    awakeBytes: Math.max(0, state.counters.grownBytes - state.counters.leftBytes),
+    indexBytes: indexBytesOf(state),
     pendingMessages: state.counters.pending,
     deadLetters: state.deadLetters.size,
     turns: state.counters.turns,

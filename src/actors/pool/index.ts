@@ -23,6 +23,7 @@ export type {
   Role,
 } from "./cluster-port.ts";
 export { ClockWatch } from "./health/clock-watch.ts";
+export { GrowthGuard } from "./health/growth-guard.ts";
 export { MemoryWatch } from "./health/memory-watch.ts";
 export { NodeHealth } from "./health/node-health.ts";
 export { peakResidentBytes, residentBytes, sharedTemplateBytes } from "./health/resident-bytes.ts";

@@ -2,11 +2,14 @@ import { isReading, readAnswer } from "../partition/actor-queries.ts";
 import { answerQuery, type WorkerQueryKind } from "../partition/queries.ts";
 import type { Query, QueryAnswers } from "../partition/query-protocol.ts";
 import { addressOf } from "../partition/control.ts";
+import { footprintOf } from "../partition/footprint.ts";
 import type { HostedPartition } from "./hosted-partition.ts";
 import type { WorkerQuotas } from "./quotas/worker-quotas.ts";
 
 export interface QueryPorts {
   readonly quotas: WorkerQuotas;
+  /** The setting `snapshots.intervalMs`. */
+  readonly intervalMs: number;
   partition(id: number): HostedPartition;
 }
 
@@ -42,6 +45,8 @@ const HANDLERS: Handlers = {
   renew: (query, ports, reply) => reply(ports.partition(query.partition).checkpointer.renew(query)),
   "renewal-obstacles": ({ partition }, ports, reply) =>
     reply(ports.partition(partition).checkpointer.renewalObstacles),
+  footprint: ({ partition, countsSleepless }, ports, reply) =>
+    reply(footprintOf(ports.partition(partition).processor, countsSleepless, ports.intervalMs)),
   blobs: ({ partition }, ports, reply) => {
     const { processor, checkpointer } = ports.partition(partition);
     const { blobs } = checkpointer;

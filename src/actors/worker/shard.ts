@@ -151,7 +151,8 @@ export class Shard {
       fetch: partitionPorts.fetch,
       finished: (recovery, clocksAheadMs) => this.phases.finishRecovery(recovery, clocksAheadMs),
     });
-    this.queryPorts = { quotas, partition: (id) => this.partition(id) };
+    const { intervalMs } = start.snapshots;
+    this.queryPorts = { quotas, intervalMs, partition: (id) => this.partition(id) };
     this.scheduleSweep();
   }
 
@@ -268,6 +269,9 @@ export class Shard {
         return;
       case "cluster-version":
         this.phases.setClusterVersion(message.version);
+        return;
+      case "growth-refusal":
+        this.phases.setGrowthRefusal(message.refusal);
         return;
       case "pause":
         this.phases.pause(this.partition(message.partition));

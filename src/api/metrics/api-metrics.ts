@@ -15,6 +15,7 @@ import { AgentMetrics } from "./agent-metrics.ts";
 import { registerCgroupMetrics } from "./cgroup-metrics.ts";
 import { ArchiveMetrics } from "./archive-metrics.ts";
 import { AuditMetrics } from "./audit-metrics.ts";
+import { CAPACITY_METRICS } from "./capacity-metrics.ts";
 import { ClusterMetrics } from "./cluster-metrics.ts";
 import type { CountedHistogram } from "./counted-histogram.ts";
 import { HttpCallMetrics } from "./http-call-metrics.ts";
@@ -123,7 +124,9 @@ export class ApiMetrics implements KernelWatcher {
   readonly #httpCalls = new HttpCallMetrics(this.#registry);
   readonly #agents = new AgentMetrics(this.#registry);
   readonly #loopDelay = monitorEventLoopDelay({ resolution: 20 });
-  readonly #kernelMetrics = KERNEL_METRICS.map((metric) => register(metric, this.#registry));
+  readonly #kernelMetrics = [...KERNEL_METRICS, ...CAPACITY_METRICS].map((metric) =>
+    register(metric, this.#registry),
+  );
   readonly #setQuotas = registerQuotaMetrics(this.#registry, () => this.rates.messages);
   readonly #setCgroups = registerCgroupMetrics(this.#registry);
   readonly #health = new Gauge({
@@ -308,6 +311,26 @@ const KERNEL_METRICS: readonly ReadMetric<NodeStatus>[] = [
   },
   { name: "caxton_actors", help: "Number of actors.", read: sum("actors") },
   {
+    name: "caxton_sleeping_actors",
+    help: "The part of caxton_actors that is asleep, and so takes no memory.",
+    read: sum("sleepingActors"),
+  },
+  {
+    name: "caxton_actor_wakes_total",
+    help: "Sleeping actors that were read back into memory since the process started.",
+    read: (s) => s.counts.wakes,
+  },
+  {
+    name: "caxton_sleeper_index_bytes",
+    help: "Stored size of the indexes of sleeping actors.",
+    read: sum("indexBytes"),
+  },
+  {
+    name: "caxton_awake_actor_bytes",
+    help: "Estimated memory of the awake actors with their key-value state, timers and mail, but without WebAssembly memory. See limits.awakeActorBytesMax.",
+    read: sum("awakeBytes"),
+  },
+  {
     name: "caxton_mailbox_messages",
     help: "Messages that are accepted and not handled.",
     read: sum("pendingMessages"),
@@ -332,12 +355,6 @@ const KERNEL_METRICS: readonly ReadMetric<NodeStatus>[] = [
     name: "caxton_storage_fsyncs_total",
     help: "Calls of fsync since the process started.",
     read: (s) => s.storage.fsyncs,
-  },
-  { name: "caxton_storage_bytes", help: "Used disk space.", read: (s) => s.storage.bytes },
-  {
-    name: "caxton_storage_bytes_max",
-    help: "Disk space that the log may use: storage.sizeBytesMax, or the free space of the file system if that is less.",
-    read: (s) => s.storage.bytesMax,
   },
   {
     name: "caxton_history_bytes",

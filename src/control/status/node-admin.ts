@@ -20,6 +20,7 @@ import type {
 } from "../../actors/contract/index.ts";
 import {
   type Cluster,
+  type GrowthGuard,
   type NodeHealth,
   type PartitionAnswers,
   type PartitionCalls,
@@ -49,6 +50,7 @@ const COUNTED = [
   "frames",
   "deadLettersAdded",
   "deadLettersEvicted",
+  "wakes",
 ] as const satisfies (keyof NodeCounts)[];
 
 interface NodeAdminPorts {
@@ -63,6 +65,7 @@ interface NodeAdminPorts {
   readonly pool: WorkerPool;
   readonly partitions: PartitionCalls;
   readonly health: NodeHealth;
+  readonly growth: GrowthGuard;
   readonly cluster: Pick<Cluster, "unreachable">;
 }
 
@@ -138,10 +141,10 @@ export class NodeAdmin implements NodeOperations {
   }
 
   async status(): Promise<NodeStatus> {
-    const { config, storage, limits, rates, erasure, log, pool, health } = this.ports;
+    const { config, storage, limits, rates, erasure, log, pool, health, growth } = this.ports;
     const partitions = await Promise.all(pool.owned.map((p) => this.partitionStatus(p)));
     const usage = storage.log.usage();
-    const bytesFree = await storage.bytesFree();
+    const { bytes = usage.bytes, logBytes = bytes, bytesFree = Infinity } = growth.space ?? {};
     const notReady = this.notReadyReasons(partitions);
     const { pause } = this.ports.pause;
     const paused = pause && `paused until 'caxton backup resume': ${pause.reason}`;
@@ -152,6 +155,7 @@ export class NodeAdmin implements NodeOperations {
       ready: notReady.length === 0,
       notReady,
       warnings: [
+        ...growth.warnings,
         rates?.alert,
         paused,
         erasure?.warning,
@@ -165,8 +169,10 @@ export class NodeAdmin implements NodeOperations {
       storage: {
         engine: storage.engine,
         directory: config.storage.directory,
-        bytes: usage.bytes,
-        bytesMax: Math.min(usage.bytesMax, usage.bytes + bytesFree),
+        bytes,
+        bytesMax: bytesFree === Infinity ? 0 : bytes + bytesFree,
+        logBytes,
+        logBytesMax: Math.min(usage.bytesMax, logBytes + bytesFree),
         fsyncs: usage.fsyncs,
         commits: usage.commits,
         full: health.isStorageFull,
@@ -178,6 +184,7 @@ export class NodeAdmin implements NodeOperations {
       process: processStatus(),
       peaks: this.processWatch.peaks(),
       history: pool.retention.usage,
+      shortages: growth.shortages,
       pause,
     };
   }
@@ -294,6 +301,9 @@ function noCounts(partition: number): PartitionCounts {
     epoch: 0,
     frame: 0,
     actors: 0,
+    sleepingActors: 0,
+    awakeBytes: 0,
+    indexBytes: 0,
     pendingMessages: 0,
     deadLetters: 0,
     turns: 0,

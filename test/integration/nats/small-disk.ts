@@ -59,7 +59,8 @@ function diskOf(holder: ChildProcess, directory: string): SmallDisk {
     },
     fill: (mibLeft) => {
       const free = Number(run(`df --output=avail -B 4096 "$0" | tail -1`));
-      const pages = free - mibLeft * 256;
+      // With a negative size, head would write without end.
+      const pages = Math.max(0, free - mibLeft * 256);
       // The last bytes may be taken by somebody else meanwhile.
       run(`head -c "$1" /dev/zero >>"$0/filler" 2>/dev/null || true`, `${pages * 4096}`);
     },

@@ -136,6 +136,7 @@ export class Checkpointer {
   /** Makes the partition refuse more data while its newest checkpoint is at the size limit, because backups can't hold a checkpoint of 4 GiB. */
   private limitSize(bytes: number): void {
     const { state, config } = this;
+    state.counters.checkpointBytes = bytes;
     const reason = `The checkpoint of partition ${state.id} has ${bytes} bytes, and snapshots.checkpointBytesMax is ${config.checkpointBytesMax}.`;
     const isFull = bytes >= config.checkpointBytesMax;
     state.local.sizeRefusal = isFull ? { code: "STORAGE_QUOTA_EXCEEDED", reason } : undefined;

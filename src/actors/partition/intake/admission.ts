@@ -89,7 +89,7 @@ export function refusalOf(
   const overQuota =
     (actor ? undefined : newActorRefusal(share, state)) ??
     (mayGrow ? sendRefusal(share, state) : undefined);
-  if (overQuota !== undefined) return overQuota;
+  if (overQuota !== undefined) return { ...overQuota, code: overQuota.retryCode ?? overQuota.code };
   if (actor !== undefined && actor.inbox.length >= limits.mailboxMessagesMax) {
     const count = String(actor.inbox.length);
     const address = plainAddress(actor.address);

@@ -38,10 +38,15 @@ export function heldBy({ inbox, handlers, image, stateBytes }: Actor): Held {
 
 /** Whether the actor has nothing to do, and nothing that only memory holds. Its memory must be in a durable snapshot. */
 export function maySleep(host: PartitionProcessor, actor: Actor, intervalMs: number): boolean {
+  if (!isStored(actor) || (actor.restorePoint && !isStored(actor.restorePoint.saved))) return false;
+  return !hasWork(actor) && mayRest(host, actor, intervalMs);
+}
+
+/** Whether the actor may sleep once its work is done and its snapshot is stored. */
+export function mayRest(host: PartitionProcessor, actor: Actor, intervalMs: number): boolean {
   const { state, clock, oldWork, replacements } = host;
   const { agent, address } = actor;
-  if (!isStored(actor) || (actor.restorePoint && !isStored(actor.restorePoint.saved))) return false;
-  if (agent.isEphemeral || agent.keepsAwake || hasWork(actor)) return false;
+  if (agent.isEphemeral || agent.keepsAwake) return false;
   // These are listed or changed without a message to the actor.
   if (actor.restartsTotal > 0 || state.socketKeys.has(actor) || hasScheduledRun(actor))
     return false;

@@ -171,7 +171,10 @@ export class SleepUpkeep {
       return isUnused && bytes >= HEAVY_BYTES && this.#maySleep(actor);
     });
     const chosenBytes = sum(chosen.map(({ bytes }) => STORED_ACTOR_BYTES + bytes));
-    return isShort || chosenBytes >= BATCH_BYTES_MIN ? chosen.map(({ actor }) => actor) : [];
+    const leaving = isShort || chosenBytes >= BATCH_BYTES_MIN ? chosen : [];
+    const stayingBytes = memoryBytes - sum(leaving.map(({ bytes }) => ACTOR_BYTES + bytes));
+    state.counters.leftBytes = state.counters.grownBytes - stayingBytes;
+    return leaving.map(({ actor }) => actor);
   }
 
   #maySleep(actor: Actor): boolean {

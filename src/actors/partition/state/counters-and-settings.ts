@@ -19,6 +19,10 @@ export class PartitionCounters {
   longestReplay = 0;
   /** Estimated memory that actors, values, timers and messages have added. Actors that leave are not subtracted, so only its growth has a meaning. */
   grownBytes = 0;
+  /** Part of `grownBytes` that had left memory, or was about to, when sleepers were last chosen. */
+  leftBytes = 0;
+  /** Size of the newest checkpoint. */
+  checkpointBytes = 0;
 }
 
 /** The part of ../sleep/waker.ts that the state uses. */
@@ -35,6 +39,8 @@ export class LocalSettings {
   limitsNewActors = false;
   /** Set by the owner while the newest checkpoint is at the size limit `snapshots.checkpointBytesMax`. */
   sizeRefusal: QuotaRefusal | undefined = undefined;
+  /** Set by the owner while its node is short of storage or memory. */
+  nodeRefusal: QuotaRefusal | undefined = undefined;
   /** Set by the owner, which must have looked up each address that has no actor in memory. A recovery trusts the `wake` entries instead. */
   lookUps: LookUps | undefined = undefined;
   /** False in copies that only read history. Deduplication ids affect no other state, and are slow to rebuild. */

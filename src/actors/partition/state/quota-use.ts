@@ -10,11 +10,15 @@ export interface QuotaRefusal {
   readonly reason: string;
   /** Whether the quota has space again when the mailboxes are empty. */
   readonly isBacklog?: boolean;
+  /** Set for a shortage of the node. A message that is not accepted gets this code, so that its client retries, or so that it waits in NATS. */
+  readonly retryCode?: "STORAGE_FULL" | "MEMORY_FULL";
+  /** Whether WebAssembly memory may not grow either, because snapshots lack space. */
+  readonly limitsSnapshots?: boolean;
 }
 
-/** The part of a partition's state that says whether its checkpoint has reached the size limit. If so, no durable agent may add to it. */
+/** The part of a partition's state that says whether its checkpoint has reached the size limit, or its node is short of space. If so, no durable agent may add to it. */
 export interface PartitionSize {
-  readonly local: { readonly sizeRefusal: QuotaRefusal | undefined };
+  readonly local: Readonly<Record<"sizeRefusal" | "nodeRefusal", QuotaRefusal | undefined>>;
 }
 
 export function isQuotaCode(code: string): code is QuotaCode {
@@ -84,7 +88,8 @@ export function growthRefusal(
 
 /** Returns a refusal if the agent may add nothing to the checkpoints of the partition. */
 export function sizeRefusal(agent: AgentShare, partition: PartitionSize): QuotaRefusal | undefined {
-  return agent.isEphemeral ? undefined : partition.local.sizeRefusal;
+  if (agent.isEphemeral) return undefined;
+  return partition.local.nodeRefusal ?? partition.local.sizeRefusal;
 }
 
 /** Returns a refusal if images and key-value state fill a quota of the agent. */

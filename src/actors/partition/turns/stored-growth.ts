@@ -1,7 +1,7 @@
 /**
  * Fails the turns that make an actor larger while images and key-value state fill the quota `storedBytesMax`, or while the
- * partition's checkpoint has reached `snapshots.checkpointBytesMax`. Turns that only read or delete still succeed, so that the agent can get
- * back under the limit. A failed turn is never replayed, so recovery depends on neither limit.
+ * partition's checkpoint has reached `snapshots.checkpointBytesMax` or its node is short of space. Turns that only read or delete still succeed, so that the agent can get
+ * back under the limit. A failed turn is never replayed, so recovery depends on none of these limits.
  */
 import { uint16At, uint32At } from "../../../base/bytes.ts";
 import {
@@ -54,11 +54,12 @@ export class StoredGrowth {
       batch.ringFrom[i]!,
       batch.ringTo[i]!,
     );
-    // Memory counts only against the quota, and timers only against the checkpoint's size. Key-value state counts against both.
+    // Memory does not count against the checkpoint's size, nor timers against the quota. A shortage of storage limits everything.
     const hasMoreData = state > 0 || (actor.live?.memoryBytes ?? 0) > memoryBytes;
+    const ofSize = sizeRefusal(actor.agent, this.partition);
     const refusal =
       (hasMoreData ? dataRefusal(actor.agent) : undefined) ??
-      (state + timers > 0 ? sizeRefusal(actor.agent, this.partition) : undefined);
+      (state + timers > 0 || (hasMoreData && ofSize?.limitsSnapshots) ? ofSize : undefined);
     if (refusal === undefined) return;
     // The memory was already replaced by the other thread's result and can't be rolled back, so it is dropped.
     if (batch.long[i] !== undefined) this.executor.drop(actor);

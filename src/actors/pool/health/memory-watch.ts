@@ -8,9 +8,11 @@
  *     ample ── 90 % ──> scarce ── 100 % ──> full
  *     ample <── 85 % ── scarce <── 95 % ─── full
  *
- * While memory is scarce, workers unload idle actors. While memory is full, the node also refuses new messages.
+ * While memory is scarce, workers unload idle actors. If it stays scarce, the node warns, and growth-guard.ts may refuse growth. While
+ * memory is full, the node refuses all new messages. That also ends after some time below 100 %, because memory may never fall to 95 %.
  */
 import type { Logger } from "../../../base/log/log.ts";
+import { MIB } from "../../../base/quantities/units.ts";
 import type { Tasks } from "../../../base/tasks.ts";
 
 type State = "ample" | "scarce" | "full";
@@ -21,6 +23,8 @@ const CHECK_MS = 200;
  * actors.
  */
 const RELIEF_MS = 1000;
+/** Time after which the requests to unload actors have had their effect. */
+const RELIEVED_MS = 3 * RELIEF_MS;
 const SCARCE_FROM = 0.9;
 const SCARCE_TO = 0.85;
 const FULL_TO = 0.95;
@@ -38,12 +42,18 @@ export interface MemoryPorts {
   relieve(): void;
   /** Collects the garbage of this thread. */
   collectGarbage(): void;
+  /** Returns the memory that all threads have freed to the system. */
+  trim(): void;
 }
 
 export class MemoryWatch {
   private readonly ports: MemoryPorts;
   private state: State = "ample";
   private sinceRelief = Infinity;
+  private sinceAmple = 0;
+  /** Time since memory use was last at the limit or above it. */
+  private sinceLimit = Infinity;
+  private usedBytes = 0;
   /** Bytes of the buffers that this thread dropped since the last garbage collection. */
   private droppedBytes = 0;
 
@@ -53,6 +63,18 @@ export class MemoryWatch {
 
   get isFull(): boolean {
     return this.state === "full";
+  }
+
+  /** Whether memory is still scarce or full although idle actors were unloaded. */
+  get staysScarce(): boolean {
+    return this.sinceAmple > RELIEVED_MS;
+  }
+
+  get warning(): string | undefined {
+    if (!this.isFull && !this.staysScarce) return undefined;
+    const [used, max] = [this.usedBytes, this.ports.bytesMax].map((n) => Math.round(n / MIB));
+    const state = this.isFull ? "full, so new messages are refused" : "scarce";
+    return `memory is ${state}: the node uses ${used!} MiB, and limits.memoryBytesMax is ${max!} MiB`;
   }
 
   /** Counts the bytes of dropped buffers, so that `check` can force a garbage collection. On a small machine, V8 would collect them too late. */
@@ -66,9 +88,15 @@ export class MemoryWatch {
 
   check(): void {
     const { bytesMax, log } = this.ports;
+    // Trims one check after the relief, when the workers have collected their garbage.
+    if (this.sinceRelief === 0) this.ports.trim();
     const usedBytes = this.ports.usedBytes();
     const before = this.state;
-    this.state = nextState(before, usedBytes / bytesMax);
+    this.usedBytes = usedBytes;
+    this.sinceLimit = usedBytes >= bytesMax ? 0 : this.sinceLimit + CHECK_MS;
+    const isRelieved = before === "full" && this.sinceLimit > RELIEVED_MS;
+    this.state = nextState(isRelieved ? "scarce" : before, usedBytes / bytesMax);
+    this.sinceAmple = this.state === "ample" ? 0 : this.sinceAmple + CHECK_MS;
     if ((this.state === "full") !== (before === "full")) {
       if (this.isFull) log.warn({ usedBytes, bytesMax }, "memory is full: refusing new messages");
       else log.info({ usedBytes, bytesMax }, "memory has space again");

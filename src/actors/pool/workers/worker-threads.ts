@@ -64,7 +64,10 @@ interface ThreadEvents {
 }
 
 /** Messages that set a value in a worker. The newest one of each kind is kept for threads that start later. */
-type Setting = Extract<ToWorker, { kind: "observe" | "cluster-version" | "after-restore" }>;
+type Setting = Extract<
+  ToWorker,
+  { kind: "observe" | "cluster-version" | "after-restore" | "growth-refusal" }
+>;
 
 export class WorkerThreads {
   readonly slots: readonly WorkerSlot[];

@@ -138,12 +138,16 @@ export interface PartitionStatus {
   turnsReplayed: number;
   /** Unhandled messages that the partition had when it was recovered. */
   recoveredPending: number;
+  /** The part of actors that is asleep. */
+  sleepingActors: number;
 }
 
 export interface StorageStatus {
   engine: string;
   directory: string;
+  /** Size of one copy of the log, the snapshots, the checkpoints, the code and the records. */
   bytes: number;
+  /** bytes plus the free space. 0 if the node can't see the free space of its NATS servers. */
   bytesMax: number;
   fsyncs: number;
   commits: number;
@@ -154,6 +158,10 @@ export interface StorageStatus {
   durability: string;
   /** False if the node can't check that the storage servers are configured that way. */
   durabilityVerified: boolean;
+  /** The log's part of bytes. */
+  logBytes: number;
+  /** The setting storage.sizeBytesMax, or log_bytes plus the free space if that is less. */
+  logBytesMax: number;
 }
 
 export interface GetConfigRequest {
@@ -1210,6 +1218,7 @@ function createBasePartitionStatus(): PartitionStatus {
     turnsFailed: 0,
     turnsReplayed: 0,
     recoveredPending: 0,
+    sleepingActors: 0,
   };
 }
 
@@ -1250,6 +1259,9 @@ export const PartitionStatus: MessageFns<PartitionStatus> = {
     }
     if (message.recoveredPending !== 0) {
       writer.uint32(96).int64(message.recoveredPending);
+    }
+    if (message.sleepingActors !== 0) {
+      writer.uint32(104).int64(message.sleepingActors);
     }
     return writer;
   },
@@ -1363,6 +1375,14 @@ export const PartitionStatus: MessageFns<PartitionStatus> = {
             message.recoveredPending = longToNumber(reader.int64());
             continue;
           }
+          case 13: {
+            if (tag !== 104) {
+              break;
+            }
+
+            message.sleepingActors = longToNumber(reader.int64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1392,6 +1412,7 @@ export const PartitionStatus: MessageFns<PartitionStatus> = {
     message.turnsFailed = object.turnsFailed ?? 0;
     message.turnsReplayed = object.turnsReplayed ?? 0;
     message.recoveredPending = object.recoveredPending ?? 0;
+    message.sleepingActors = object.sleepingActors ?? 0;
     return message;
   },
 };
@@ -1408,6 +1429,8 @@ function createBaseStorageStatus(): StorageStatus {
     cleanStart: false,
     durability: "",
     durabilityVerified: false,
+    logBytes: 0,
+    logBytesMax: 0,
   };
 }
 
@@ -1442,6 +1465,12 @@ export const StorageStatus: MessageFns<StorageStatus> = {
     }
     if (message.durabilityVerified !== false) {
       writer.uint32(80).bool(message.durabilityVerified);
+    }
+    if (message.logBytes !== 0) {
+      writer.uint32(88).int64(message.logBytes);
+    }
+    if (message.logBytesMax !== 0) {
+      writer.uint32(96).int64(message.logBytesMax);
     }
     return writer;
   },
@@ -1539,6 +1568,22 @@ export const StorageStatus: MessageFns<StorageStatus> = {
             message.durabilityVerified = reader.bool();
             continue;
           }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.logBytes = longToNumber(reader.int64());
+            continue;
+          }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.logBytesMax = longToNumber(reader.int64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1566,6 +1611,8 @@ export const StorageStatus: MessageFns<StorageStatus> = {
     message.cleanStart = object.cleanStart ?? false;
     message.durability = object.durability ?? "";
     message.durabilityVerified = object.durabilityVerified ?? false;
+    message.logBytes = object.logBytes ?? 0;
+    message.logBytesMax = object.logBytesMax ?? 0;
     return message;
   },
 };

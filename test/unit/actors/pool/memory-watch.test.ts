@@ -8,12 +8,15 @@ interface Watched {
   drop(bytes: number): void;
   use(bytes: number): { isFull: boolean; relieved: number };
   readonly collections: number;
+  readonly trims: number;
+  readonly warning: string | undefined;
 }
 
 function watched(): Watched {
   let usedBytes = 0;
   let collections = 0;
   let relieved = 0;
+  let trims = 0;
   const log = createLogger({ level: "silent", format: "json" });
   const watch = new MemoryWatch({
     bytesMax: BYTES_MAX,
@@ -25,6 +28,9 @@ function watched(): Watched {
     collectGarbage: () => {
       collections++;
     },
+    trim: () => {
+      trims++;
+    },
   });
   return {
     drop: (bytes) => {
@@ -32,6 +38,12 @@ function watched(): Watched {
     },
     get collections() {
       return collections;
+    },
+    get trims() {
+      return trims;
+    },
+    get warning() {
+      return watch.warning;
     },
     use: (bytes) => {
       usedBytes = bytes;
@@ -53,6 +65,35 @@ test("takes messages again only when there is some space", () => {
   watch.use(1010);
   expect(watch.use(980).isFull).toBe(true);
   expect(watch.use(940).isFull).toBe(false);
+});
+
+test("takes messages again when memory stays just below the limit", () => {
+  const watch = watched();
+  for (let i = 0; i < 30; i++) expect(watch.use(1010).isFull).toBe(true);
+  const states = Array.from({ length: 30 }, () => watch.use(980).isFull);
+  expect([states[0], states.at(-1)]).toEqual([true, false]);
+});
+
+test("warns while memory is full or stays scarce, but not of a short peak", () => {
+  const watch = watched();
+  for (let i = 0; i < 100; i++) {
+    watch.use(i % 10 === 0 ? 800 : 920);
+    expect(watch.warning).toBeUndefined();
+  }
+  for (let i = 0; i < 30; i++) watch.use(920);
+  expect(watch.warning).toMatch(/^memory is scarce/);
+  watch.use(1000);
+  expect(watch.warning).toMatch(/^memory is full/);
+  watch.use(800);
+  expect(watch.warning).toBeUndefined();
+});
+
+test("returns freed memory to the system after each relief", () => {
+  const watch = watched();
+  for (const bytes of [800, 800, 920]) watch.use(bytes);
+  expect(watch.trims).toBe(0);
+  for (const bytes of [920, 920]) watch.use(bytes);
+  expect(watch.trims).toBe(1);
 });
 
 test("collects dropped buffers when half of the memory is used", () => {

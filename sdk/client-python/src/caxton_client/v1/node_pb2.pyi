@@ -119,7 +119,7 @@ class CgroupPressure(_message.Message):
     def __init__(self, resource: _Optional[str] = ..., share: _Optional[float] = ..., seconds: _Optional[float] = ...) -> None: ...
 
 class PartitionStatus(_message.Message):
-    __slots__ = ("partition", "worker", "ready", "epoch", "frame", "actors", "pending_messages", "dead_letters", "turns", "turns_failed", "turns_replayed", "recovered_pending")
+    __slots__ = ("partition", "worker", "ready", "epoch", "frame", "actors", "pending_messages", "dead_letters", "turns", "turns_failed", "turns_replayed", "recovered_pending", "sleeping_actors")
     PARTITION_FIELD_NUMBER: _ClassVar[int]
     WORKER_FIELD_NUMBER: _ClassVar[int]
     READY_FIELD_NUMBER: _ClassVar[int]
@@ -132,6 +132,7 @@ class PartitionStatus(_message.Message):
     TURNS_FAILED_FIELD_NUMBER: _ClassVar[int]
     TURNS_REPLAYED_FIELD_NUMBER: _ClassVar[int]
     RECOVERED_PENDING_FIELD_NUMBER: _ClassVar[int]
+    SLEEPING_ACTORS_FIELD_NUMBER: _ClassVar[int]
     partition: int
     worker: int
     ready: bool
@@ -144,10 +145,11 @@ class PartitionStatus(_message.Message):
     turns_failed: int
     turns_replayed: int
     recovered_pending: int
-    def __init__(self, partition: _Optional[int] = ..., worker: _Optional[int] = ..., ready: bool = ..., epoch: _Optional[int] = ..., frame: _Optional[int] = ..., actors: _Optional[int] = ..., pending_messages: _Optional[int] = ..., dead_letters: _Optional[int] = ..., turns: _Optional[int] = ..., turns_failed: _Optional[int] = ..., turns_replayed: _Optional[int] = ..., recovered_pending: _Optional[int] = ...) -> None: ...
+    sleeping_actors: int
+    def __init__(self, partition: _Optional[int] = ..., worker: _Optional[int] = ..., ready: bool = ..., epoch: _Optional[int] = ..., frame: _Optional[int] = ..., actors: _Optional[int] = ..., pending_messages: _Optional[int] = ..., dead_letters: _Optional[int] = ..., turns: _Optional[int] = ..., turns_failed: _Optional[int] = ..., turns_replayed: _Optional[int] = ..., recovered_pending: _Optional[int] = ..., sleeping_actors: _Optional[int] = ...) -> None: ...
 
 class StorageStatus(_message.Message):
-    __slots__ = ("engine", "directory", "bytes", "bytes_max", "fsyncs", "commits", "full", "clean_start", "durability", "durability_verified")
+    __slots__ = ("engine", "directory", "bytes", "bytes_max", "fsyncs", "commits", "full", "clean_start", "durability", "durability_verified", "log_bytes", "log_bytes_max")
     ENGINE_FIELD_NUMBER: _ClassVar[int]
     DIRECTORY_FIELD_NUMBER: _ClassVar[int]
     BYTES_FIELD_NUMBER: _ClassVar[int]
@@ -158,6 +160,8 @@ class StorageStatus(_message.Message):
     CLEAN_START_FIELD_NUMBER: _ClassVar[int]
     DURABILITY_FIELD_NUMBER: _ClassVar[int]
     DURABILITY_VERIFIED_FIELD_NUMBER: _ClassVar[int]
+    LOG_BYTES_FIELD_NUMBER: _ClassVar[int]
+    LOG_BYTES_MAX_FIELD_NUMBER: _ClassVar[int]
     engine: str
     directory: str
     bytes: int
@@ -168,7 +172,9 @@ class StorageStatus(_message.Message):
     clean_start: bool
     durability: str
     durability_verified: bool
-    def __init__(self, engine: _Optional[str] = ..., directory: _Optional[str] = ..., bytes: _Optional[int] = ..., bytes_max: _Optional[int] = ..., fsyncs: _Optional[int] = ..., commits: _Optional[int] = ..., full: bool = ..., clean_start: bool = ..., durability: _Optional[str] = ..., durability_verified: bool = ...) -> None: ...
+    log_bytes: int
+    log_bytes_max: int
+    def __init__(self, engine: _Optional[str] = ..., directory: _Optional[str] = ..., bytes: _Optional[int] = ..., bytes_max: _Optional[int] = ..., fsyncs: _Optional[int] = ..., commits: _Optional[int] = ..., full: bool = ..., clean_start: bool = ..., durability: _Optional[str] = ..., durability_verified: bool = ..., log_bytes: _Optional[int] = ..., log_bytes_max: _Optional[int] = ...) -> None: ...
 
 class GetConfigRequest(_message.Message):
     __slots__ = ()
