@@ -82,9 +82,11 @@ function archiveOf(run: Run, lengths: readonly number[], random: SeededRandom): 
   ]);
   // Simulated agents have no modules.
   const get = (sha256: string) => Promise.resolve(run.blobs.get(sha256)?.content ?? Buffer.of());
+  const readRange = async (sha256: string, offset: number, length: number) =>
+    (await get(sha256)).subarray(offset, offset + length);
   return {
     log: logOf(logs),
-    blobs: { get } as unknown as Blobs,
+    blobs: { get, readRange } as unknown as Blobs,
     starts: (partition) => Promise.resolve(starts[partition]!),
     revision: (id) => Promise.resolve(run.revision(id)),
   };
@@ -125,7 +127,7 @@ async function restore(run: Run, source: PastSource, toMs: number) {
     wakeAll(recovery, blobOf);
     // A node keeps this checkpoint, and deletes the others.
     expect(recovery.finish().checkpointSha256).toBe(start?.sha256);
-    for (const { sha256 } of state.images.unused(new Map())) expect(blobs.has(sha256!)).toBe(true);
+    for (const { sha256 } of state.images.durable) expect(blobs.has(sha256!)).toBe(true);
     states.push(state);
   }
   return { cut: cut!, logs, states };

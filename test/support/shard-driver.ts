@@ -3,6 +3,7 @@
  * durable only with `commit`. The log is kept when `restart` replaces the shard, so that the new shard recovers from
  * the log.
  */
+import type { AgentRevision } from "../../src/actors/agent/agent-revision.ts";
 import { mailboxLevelsBytes } from "../../src/actors/partition/state/mailbox-levels.ts";
 import { createHash } from "node:crypto";
 import { hashAddressText, partitionOf, splitAgent } from "../../src/actors/message/address.ts";
@@ -10,6 +11,7 @@ import { compileManifest } from "../../src/actors/agent/manifest.ts";
 import type { AgentManifest } from "../../src/actors/agent/manifest.ts";
 import type { Control } from "../../src/actors/partition/control.ts";
 import type { Query } from "../../src/actors/partition/query-protocol.ts";
+import type { PartitionState } from "../../src/actors/partition/state/partition-state.ts";
 import type { SendTicket } from "../../src/actors/partition/state/routed-sends.ts";
 import { actorCountsBytes } from "../../src/actors/worker/quotas/actor-counts.ts";
 import { SubmissionRows, unpackResults } from "../../src/actors/worker/client-rows.ts";
@@ -55,6 +57,8 @@ export interface DrivenAgent {
   readonly guestKind?: "quickjs";
   /** True if the host carries its variables and timers, instead of its own export and import. */
   readonly isCarried?: boolean;
+  /** Equal for revisions that run on each other's memory, although their limits give them different modules. */
+  readonly memoryKey?: string;
 }
 
 /** Result of a client's request. A reply includes its text. */
@@ -101,6 +105,22 @@ export class ShardDriver {
   isLogFull = false;
   /** If true, requests to store blobs are ignored. */
   holdBlobs = false;
+  /** If set, the answers to requests for blobs wait here. */
+  delayed: (() => void)[] | undefined;
+  /** Number of reads from blobs. */
+  fetches = 0;
+  /** Called after each task of the shard. */
+  onStep: () => void = () => undefined;
+  /** Reports of damaged data. */
+  readonly damage: string[] = [];
+  /** If true, the shard gets the modules of later announcements, and all after a restart, only through `supply`. */
+  loadsOnDemand = false;
+  /** Revisions whose modules the shard has requested and not got yet. */
+  moduleRequests: number[] = [];
+  private readonly modules = new Map<number, Extract<ToWorker, { kind: "module" }>>();
+  /** Runs the shard's next sweep of idle actors and unused modules. */
+  sweep: () => void = () => undefined;
+  readonly closed: number[] = [];
   /** Trims of the log, with the blobs that were deleted. */
   readonly trims: Extract<FromWorker, { kind: "trim" }>[] = [];
   private readonly partitions: number;
@@ -159,6 +179,7 @@ export class ShardDriver {
     this.announced = [...agents];
     this.tasks = [];
     this.groups = [];
+    this.moduleRequests = [];
     this.start();
   }
 
@@ -198,7 +219,10 @@ export class ShardDriver {
       clock,
       scheduler: {
         soon: (run) => void this.tasks.push(run),
-        after: () => () => undefined,
+        after: (delayMs, run) => {
+          if (delayMs === snapshots.idleMs) this.sweep = run;
+          return () => undefined;
+        },
       },
       seed: 1,
       post: (message) => {
@@ -221,6 +245,7 @@ export class ShardDriver {
     const from = checkpoint?.stateFrameNo ?? 0;
     this.handle({ kind: "frames", partition: 0, frames: frames.slice(from), isStandby: false });
     this.handle({ kind: "log-end", partition: 0, clocksAheadMs: this.othersAheadMs });
+    this.run();
     this.handle({ kind: "open", partition: 0, wasClean: true, isLogFull: this.isLogFull });
     this.settle();
   }
@@ -247,7 +272,8 @@ export class ShardDriver {
     const start = createHash("sha256")
       .update(`${String(code)} ${JSON.stringify(manifest.limits)}`)
       .digest("hex");
-    this.handle({ kind: "module", sha256: start, module });
+    this.modules.set(id, { kind: "module", sha256: start, module });
+    if (!this.loadsOnDemand) this.handle(this.modules.get(id)!);
     const revision = { id, agent: fullName(name), version: String(id), manifest, replayOnly };
     const hooks = agent.isCarried
       ? { migrations: [], hasHeapUpgrades: true, features: [TIMERS_FEATURE] }
@@ -255,10 +281,26 @@ export class ShardDriver {
     const starts = {
       ...hooks,
       ...(guestKind && { guestKind }),
+      memoryKey: agent.memoryKey,
       moduleSha256: start,
       templateSha256: undefined,
     };
     this.handle({ kind: "revision", revision: { ...revision, ...starts, carriesTrace } });
+  }
+
+  moduleKey(revision: number): string {
+    return this.modules.get(revision)!.sha256;
+  }
+
+  /** Sends the module of a revision, or the `reason` why it can't be loaded, and settles all work. */
+  supply(revision: number, reason?: string): void {
+    this.moduleRequests = this.moduleRequests.filter((id) => id !== revision);
+    this.handle(
+      reason === undefined
+        ? this.modules.get(revision)!
+        : { kind: "module-failed", revision, reason },
+    );
+    this.settle();
   }
 
   /** Makes the shard read the clock and handle everything that is due. */
@@ -273,7 +315,10 @@ export class ShardDriver {
 
   /** Runs the shard until it waits for something. */
   run(): void {
-    for (let task = this.tasks.shift(); task !== undefined; task = this.tasks.shift()) task();
+    for (let task = this.tasks.shift(); task !== undefined; task = this.tasks.shift()) {
+      task();
+      this.onStep();
+    }
   }
 
   /** Runs one task of the shard, or commits if there is none. */
@@ -402,15 +447,23 @@ export class ShardDriver {
     this.handle({ kind: "stream", messages, bytes, disposed: [], abandoned: [] });
   }
 
-  control(control: Control): void {
-    this.handle({ kind: "control", requestId: ++this.lastRequest, partition: 0, control });
+  /** Returns a function that reads the answer. */
+  control(control: Control): () => unknown {
+    const requestId = ++this.lastRequest;
+    this.handle({ kind: "control", requestId, partition: 0, control });
+    return () => this.answers.get(requestId);
   }
 
   query(query: Query): unknown {
+    return this.startQuery(query)();
+  }
+
+  /** Like `query`, for an answer that may come later. Returns a function that returns the answer so far. */
+  startQuery(query: Query): () => unknown {
     const requestId = ++this.lastRequest;
     this.handle({ kind: "query", requestId, query });
     this.settle();
-    return this.answers.get(requestId);
+    return () => this.answers.get(requestId);
   }
 
   private posted(message: FromWorker): void {
@@ -446,25 +499,37 @@ export class ShardDriver {
         this.refetches.push({ source: message.source, n: message.n });
         return;
       case "answer":
-        this.answers.set(message.requestId, message.value);
+        this.answers.set(message.requestId, message.failure ?? message.value);
+        return;
+      case "damaged":
+        this.damage.push(message.reason);
         return;
       case "store": {
         const sha256 = createHash("sha256").update(message.content).digest("hex");
         if (this.holdBlobs) return;
         this.blobs.set(sha256, Buffer.from(message.content));
-        this.tasks.push(() => {
+        (this.delayed ?? this.tasks).push(() => {
           this.handle({ kind: "stored", requestId: message.requestId, sha256 });
         });
         return;
       }
       case "fetch": {
         const { requestId, sha256, offset, length } = message;
-        const bytes = this.blobs.get(sha256)?.subarray(offset, offset + length);
-        this.tasks.push(() => {
+        const found = this.blobs.get(sha256)?.subarray(offset, offset + length);
+        const bytes = found?.length === length ? found : undefined;
+        this.fetches++;
+        (this.delayed ?? this.tasks).push(() => {
           this.handle({ kind: "fetched", requestId, bytes });
         });
         return;
       }
+      case "closed":
+        this.closed.push(message.partition);
+        return;
+      case "load-module":
+        if (this.loadsOnDemand) this.moduleRequests.push(message.revision);
+        else this.tasks.push(() => this.handle(this.modules.get(message.revision)!));
+        return;
       case "trim":
         this.trims.push(message);
         for (const sha256 of message.blobs) this.blobs.delete(sha256);
@@ -476,6 +541,27 @@ export class ShardDriver {
         return;
       default:
     }
+  }
+
+  get state(): PartitionState {
+    return this.shard["partitions"].get(0)!.processor.state;
+  }
+
+  revision(id: number): AgentRevision {
+    return this.shard.revision(id);
+  }
+
+  /** Drops the live memory of all idle actors. An actor that has run since the last sweep survives one. */
+  unload(): void {
+    this.sweep();
+    this.sweep();
+  }
+
+  /** Answers the delayed requests, and delays no more. */
+  release(): void {
+    this.tasks.push(...this.delayed!);
+    this.delayed = undefined;
+    this.settle();
   }
 
   /** Advances the clock so that the shard takes a checkpoint. */

@@ -47,7 +47,7 @@ export function indexBytesOf({ sleepers }: PartitionState): number {
 }
 
 function agentFootprintOf({ name, actors, sleepers }: AgentShare): AgentFootprint {
-  const stored = { actors: sleepers?.count ?? 0, bytes: sleepers?.held.dataBytes ?? 0 };
+  const stored = { actors: sleepers?.count ?? 0, bytes: sleepers?.totals.dataBytes ?? 0 };
   const unstored = { actors: 0, memoryBytes: 0 };
   let [stateBytes, dirtyBytes] = [0, 0];
   for (const actor of actors) {

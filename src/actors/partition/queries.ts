@@ -13,10 +13,10 @@ import { hasUnfinishedRun } from "./apply-schedule.ts";
 import { indexBytesOf } from "./footprint.ts";
 import { futileRetryRefusal } from "./intake/retry-admission.ts";
 import { retryRefusal } from "./mail/over-quota.ts";
-import { type StandIn, standInsOf } from "./sleep/stand-ins.ts";
+import { standInsOf } from "./sleep/stand-ins.ts";
 import type { Actor } from "./state/actor.ts";
 import type { AgentShare } from "./state/agent-share.ts";
-import { TRAIT } from "./state/agent-sleepers.ts";
+import { type StandIn, TRAIT } from "./state/agent-sleepers.ts";
 import type { DeadLetterRecord } from "./state/dead-letter-store.ts";
 import { sentOf } from "./state/outbox.ts";
 import type { PartitionProcessor } from "./processor.ts";
@@ -46,7 +46,8 @@ export type WorkerQueryKind =
   | "rehearse"
   | "renewal-obstacles"
   | "replaceable"
-  | "stall";
+  | "stall"
+  | "status";
 
 type StateKind = Exclude<QueryKind, WorkerQueryKind | ReadingKind>;
 
@@ -83,7 +84,6 @@ const ANSWERS: {
     const { incarnation, upTo, upToS, floor } = state.stream;
     return { incarnation, upTo, upToS, floor };
   },
-  status: partitionCounts,
   supervisor: (processor, { actorsMax }) => supervisorNode(processor, actorsMax),
 };
 
@@ -244,7 +244,7 @@ function outdatedReason(actor: Actor): OutdatedReason {
   return upgradeWaitsFor(actor) ?? (agent.suspended === undefined ? "idle" : "suspended");
 }
 
-function partitionCounts(processor: PartitionProcessor): PartitionCounts {
+export function partitionCounts(processor: PartitionProcessor): PartitionCounts {
   const { state } = processor;
   return {
     partition: processor.id,
@@ -252,7 +252,6 @@ function partitionCounts(processor: PartitionProcessor): PartitionCounts {
     frame: processor.frames.committedFrameNo,
     actors: state.actors.size + state.sleepers.count,
     sleepingActors: state.sleepers.count,
-    awakeBytes: Math.max(0, state.counters.grownBytes - state.counters.leftBytes),
     indexBytes: indexBytesOf(state),
     pendingMessages: state.counters.pending,
     deadLetters: state.deadLetters.size,

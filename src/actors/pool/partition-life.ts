@@ -84,7 +84,10 @@ interface Tenure {
   restarts: number;
 }
 
-export interface PartitionLifePorts extends Pick<ReaderPorts, "storage" | "refreshAgents"> {
+export interface PartitionLifePorts extends Pick<
+  ReaderPorts,
+  "storage" | "refreshAgents" | "modulesWithSourceMaps"
+> {
   readonly appender: Pick<LogAppender, "closed">;
   readonly blobs: Pick<WorkerBlobs, "takeOver">;
   readonly clock: Clock;
@@ -256,6 +259,14 @@ export class PartitionLife {
 
   recoveryFailed({ code, reason }: RecoveryFailed): void {
     if (this.#phase.kind !== "closing") this.#failed(new CaxtonError(code, reason));
+  }
+
+  /** Called when the worker has asked for a missing blob, before it gets the answer. Restarts a recovery whose checkpoint may have been replaced. */
+  async missedBlob(): Promise<void> {
+    const phase = this.#phase;
+    if (phase.kind !== "following" && phase.kind !== "recovering") return;
+    if ((await phase.copy.reader.isOvertaken()) && this.#phase === phase)
+      this.#failed(new PartitionContended(this.id));
   }
 
   opened(): void {
@@ -431,6 +442,7 @@ export class PartitionLife {
     const reader = new PartitionReader(this.id, isStandby, {
       storage: ports.storage,
       refreshAgents: () => ports.refreshAgents(),
+      modulesWithSourceMaps: (revisions) => ports.modulesWithSourceMaps(revisions),
       clocksAheadMs: () => ports.cluster().clocksAheadMs(),
       give: (message, transfer) => worker.post(message, transfer),
     });

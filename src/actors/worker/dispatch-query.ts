@@ -1,5 +1,5 @@
 import { isReading, readAnswer } from "../partition/actor-queries.ts";
-import { answerQuery, type WorkerQueryKind } from "../partition/queries.ts";
+import { answerQuery, partitionCounts, type WorkerQueryKind } from "../partition/queries.ts";
 import type { Query, QueryAnswers } from "../partition/query-protocol.ts";
 import { addressOf } from "../partition/control.ts";
 import { footprintOf } from "../partition/footprint.ts";
@@ -45,6 +45,11 @@ const HANDLERS: Handlers = {
   renew: (query, ports, reply) => reply(ports.partition(query.partition).checkpointer.renew(query)),
   "renewal-obstacles": ({ partition }, ports, reply) =>
     reply(ports.partition(partition).checkpointer.renewalObstacles),
+  status: ({ partition }, ports, reply) => {
+    const { processor, upkeep } = ports.partition(partition);
+    const counts = { ...partitionCounts(processor), awakeBytes: upkeep.awakeBytes };
+    processor.frames.afterCommit(() => reply(counts));
+  },
   footprint: ({ partition, countsSleepless }, ports, reply) =>
     reply(footprintOf(ports.partition(partition).processor, countsSleepless, ports.intervalMs)),
   blobs: ({ partition }, ports, reply) => {
@@ -61,7 +66,10 @@ export function dispatchQuery(
   reply: (answer: unknown) => void,
 ): void {
   const address = wokenBy(ports, query);
-  if (address === undefined) return answer(ports, query, reply);
+  if (address === undefined) {
+    answer(ports, query, reply);
+    return;
+  }
   const { waker } = ports.partition(query.partition).processor;
   waker.whenKnown(address, () => {
     // A dead letter is shown even then. Its retry is refused.
@@ -80,7 +88,10 @@ function wokenBy(ports: QueryPorts, query: Query): string | undefined {
 }
 
 function answer(ports: QueryPorts, query: Query, reply: (answer: unknown) => void): void {
-  if (hasHandler(query)) return handle(query, ports, reply);
+  if (hasHandler(query)) {
+    handle(query, ports, reply);
+    return;
+  }
   const { processor } = ports.partition(query.partition);
   const whenDurable = (value: unknown): void => processor.frames.afterCommit(() => reply(value));
   if (isReading(query)) processor.waker.readings.run(readAnswer(processor, query), whenDurable);

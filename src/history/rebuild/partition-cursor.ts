@@ -2,7 +2,6 @@
  * A copy of a partition's state that advances through the log, entry by entry. It reuses the recovery code, and runs no guest code. Where
  * the log is trimmed, it reads the entries that were kept for one namespace (an excerpt).
  */
-import { namespaceOf } from "../../actors/message/address.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
 import { readFrameHeader } from "../../storage/frame-codec.ts";
@@ -12,7 +11,7 @@ import {
   namesRevision,
   visitEntries,
 } from "../../storage/frame-entries.ts";
-import { plainAddress } from "../../actors/message/index.ts";
+import { namespaceOf, plainAddress } from "../../actors/message/index.ts";
 import {
   decodeControl,
   logPosition,
@@ -228,12 +227,34 @@ export class PartitionCursor {
     const header = readFrameHeader(frame);
     if (header.timeMs > untilMs) return false;
     if (namesRevision(frame)) for (const id of revisionsIn(frame)) await this.#ports.code.fetch(id);
-    await readWakes(this.#ports.source.blobs, this.#recovery, frame);
+    try {
+      await readWakes(this.#ports.source.blobs, this.#recovery, frame);
+    } catch (error) {
+      if ((await this.#beginLater(error)) || (await this.#followExcerpt(this.#frameNo, error)))
+        return true;
+      throw error;
+    }
     this.#ahead = undefined;
     this.walkedBytes += frame.length;
     if (!this.#recovery.beginFrame(++this.#frameNo, frame, header)) return true;
     this.#entries = new EntryCursor(frame, header);
     this.timeMs = header.timeMs;
+    return true;
+  }
+
+  /** Called when sleepers can't be read. Retention may have deleted the index of the cursor's start, so continues from a later one, if there is one. */
+  async #beginLater(error: unknown): Promise<boolean> {
+    if (!hasCode(error, "HISTORY_UNAVAILABLE") || this.onDivergence !== undefined) return false;
+    const [frameNo, { timeMs }] = [this.#frameNo, this];
+    const starts = await this.#ports.source.starts(this.partition, this.#namespace);
+    const start = starts.findLast(
+      ({ stateFrameNo, excerpt }) => stateFrameNo <= frameNo && !excerpt,
+    );
+    const begunAt = this.#recovery.base.checkpoint?.stateFrameNo ?? 0;
+    if (start === undefined || start.stateFrameNo <= begunAt) return false;
+    this.#starts = starts;
+    await this.begin({ ...start, timeMs });
+    await this.advance({ position: logPosition(frameNo + 1, 0) });
     return true;
   }
 

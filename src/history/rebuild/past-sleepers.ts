@@ -17,7 +17,7 @@ const PAGE_KEYS = 4096;
 const CONCURRENT_READINGS = 32;
 
 /** Rejects with HISTORY_UNAVAILABLE if a blob can't be read, because retention may have deleted it. */
-export async function readPast<T>(blobs: RangeSource, reading: BlobReading<T>): Promise<T> {
+async function readPast<T>(blobs: RangeSource, reading: BlobReading<T>): Promise<T> {
   try {
     return await readFrom(blobs, reading);
   } catch (error) {
@@ -59,11 +59,12 @@ export async function* sleepersOf(
   blobs: RangeSource,
   state: PartitionState,
   share: AgentShare,
+  skipDamage?: (damage: CaxtonError) => void,
 ): AsyncGenerator<string[]> {
   for (let from: string | undefined = ""; from !== undefined;) {
     const page: SleeperPage = await readPast(
       blobs,
-      listSleepers(state, share, { from, keysMax: PAGE_KEYS }),
+      listSleepers(state, share, { from, keysMax: PAGE_KEYS, skipDamage }),
     );
     yield page.sleepers.map(({ address }) => address);
     from = page.next;

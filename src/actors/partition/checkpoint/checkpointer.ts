@@ -16,7 +16,8 @@ import type { Job } from "../sleep/job.ts";
 import type { SleepUpkeep } from "../sleep/sleep-upkeep.ts";
 import type { Actor } from "../state/actor.ts";
 import { sleeperPacksOf } from "../state/sleepers.ts";
-import type { ActorImages, BlobPorts } from "./actor-images.ts";
+import type { ActorImages } from "./actor-images.ts";
+import type { BlobPorts } from "../state/blob-ports.ts";
 import { writeCheckpoint } from "./checkpoint-writer.ts";
 import { type CheckpointReport, durableCheckpoint } from "./durable-checkpoint.ts";
 import { digestOf } from "./state-digest.ts";
@@ -144,7 +145,7 @@ export class Checkpointer {
 
   /** Hashes of the blobs that must be kept: the newest checkpoint and all durable blobs of actor images. */
   get blobs(): string[] {
-    const packs = this.state.images.unused(new Map()).map(({ sha256 }) => sha256!);
+    const packs = this.state.images.durable.map(({ sha256 }) => sha256!);
     return this.references.sha256 === undefined ? packs : [this.references.sha256, ...packs];
   }
 

@@ -8,15 +8,17 @@ import type { PartitionProcessor } from "../processor.ts";
 import type { Actor, ActorImage } from "../state/actor.ts";
 import { AgentSleepers } from "../state/agent-sleepers.ts";
 import type { ImageRef } from "../state/image-packs.ts";
-import type { Run } from "./index/index-cursor.ts";
-import { type RunPorts, RunWriter } from "./index/run-writer.ts";
+import type { IndexRun } from "../state/index/index-cursor.ts";
+import { dropEndedWaits, releaseActor } from "../state/sleepers.ts";
+import { type RunPorts, RunWriter } from "./run-writer.ts";
 import type { Steps } from "./job.ts";
-import { dueMsOf, heldBy, traitsOf } from "./sleep-rules.ts";
+import { ACTOR_BYTES } from "../state/counters-and-settings.ts";
+import { dataBytesOf, dueMsOf, totalsOf, traitsOf } from "./sleep-rules.ts";
 import {
-  type Head,
+  type SleeperHead,
   INLINE_BYTES_MAX,
   type Piece,
-  type Place,
+  type PackSlice,
   writeChecked,
   writeHead,
   writeValues,
@@ -33,7 +35,7 @@ export const EXAMPLES_MAX = 8;
 interface Leaving {
   readonly actor: Actor;
   readonly sleepers: AgentSleepers;
-  readonly head: Head;
+  readonly head: SleeperHead;
   readonly keys: readonly string[];
   readonly images: readonly (ActorImage | undefined)[];
 }
@@ -53,7 +55,7 @@ export class SleepBatch {
   readonly #actors: readonly Actor[];
   /** The deleted keys for which the new run has a tombstone, or a new entry. */
   #deleted: readonly string[] = [];
-  #run: Run = [];
+  #run: IndexRun = [];
 
   constructor(host: PartitionProcessor, ports: BatchPorts, actors: readonly Actor[]) {
     this.#host = host;
@@ -106,17 +108,17 @@ export class SleepBatch {
     const piece = (content: Buffer): Piece =>
       content.length <= INLINE_BYTES_MAX
         ? Buffer.from(content)
-        : placeOf(this.#ports.images.addData(actor, (pack) => writeChecked(pack, content)));
+        : sliceOf(this.#ports.images.addData(actor, (pack) => writeChecked(pack, content)));
     const images = imagesOf(actor);
-    const [image, savedImage] = images.map((each) => each && placeOf(each.ref));
+    const [image, savedImage] = images.map((each) => each && sliceOf(each.ref));
     const cohort = sleepers.cohortFor(traitsOf(actor, sleepers.newestDeployment));
     cohort.pointUntilMs = Math.max(cohort.pointUntilMs, restorePoint?.untilMs ?? 0);
-    const head: Head = {
+    const head: SleeperHead = {
       cohort: cohort.id,
       activeMs: actor.activeMs,
       dueMs: dueMsOf(this.#host, actor),
       handlers: actor.handlers.size,
-      held: heldBy(actor),
+      totals: totalsOf(actor),
       image,
       savedImage,
       work: piece(encode(() => writeWork(scratch, actor, sleepers))),
@@ -131,8 +133,8 @@ export class SleepBatch {
     return bytes;
   }
 
-  /** Called when the records are durable, and no entry waits for space. */
-  commit(): void {
+  /** Called when the records are durable, and no entry waits for space. Returns the estimated memory that was freed. */
+  commit(): number {
     const { state, waker } = this.#host;
     const { index } = this.#ports;
     this.#writer.release();
@@ -140,16 +142,20 @@ export class SleepBatch {
     for (const key of this.#deleted) index.deleted.delete(key);
     // The most used actors come first, so that they become the examples.
     this.#leaving.sort((a, b) => b.actor.turnsTotal - a.actor.turnsTotal);
+    let freedBytes = 0;
     for (const leaving of this.#leaving) {
       const isSame = this.#isSame(leaving);
       for (const key of leaving.keys) {
         if (isSame) index.deleted.delete(key);
         else index.deleted.add(key);
       }
-      if (isSame) this.#remove(leaving);
+      if (!isSame) continue;
+      freedBytes += ACTOR_BYTES + dataBytesOf(leaving.actor);
+      this.#remove(leaving);
     }
-    state.dropEndedWaits();
+    dropEndedWaits(state);
     waker.forgetAbsent();
+    return freedBytes;
   }
 
   /** Whether the stored record is still true. Deployments and copies of snapshots reach an actor without finding it in the table. */
@@ -168,7 +174,7 @@ export class SleepBatch {
     state.sleepers.newestSeq = Math.max(state.sleepers.newestSeq, actor.newestSeq);
     ports.executor.drop(actor);
     if (actor.restorePoint !== undefined) ports.executor.drop(actor.restorePoint.saved);
-    state.releaseActor(actor);
+    releaseActor(state, actor);
   }
 }
 
@@ -180,6 +186,6 @@ function imagesOf({ image, restorePoint }: Actor): (ActorImage | undefined)[] {
   return [image, restorePoint?.saved.image];
 }
 
-function placeOf({ pack, offset, length }: ImageRef): Place {
+function sliceOf({ pack, offset, length }: ImageRef): PackSlice {
   return { pack: pack.number, offset, length };
 }

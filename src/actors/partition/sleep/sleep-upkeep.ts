@@ -5,16 +5,17 @@
  */
 import { supports } from "../../../base/cluster-version.ts";
 import { sum } from "../../../base/collections/long-lists.ts";
-import type { ActorImages, BlobPorts } from "../checkpoint/actor-images.ts";
+import type { ActorImages } from "../checkpoint/actor-images.ts";
+import type { BlobPorts } from "../state/blob-ports.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import type { Actor } from "../state/actor.ts";
 import { ACTOR_BYTES } from "../state/counters-and-settings.ts";
 import type { Pack, PackIdentity } from "../state/image-packs.ts";
 import { sleeperPacksOf } from "../state/sleepers.ts";
 import { BackgroundWakes } from "./background-wakes.ts";
-import { IndexRewriter, type RewriteSlot } from "./index/index-rewriter.ts";
-import type { Unreadable } from "./index/reading.ts";
-import type { RunPorts } from "./index/run-writer.ts";
+import { IndexRewriter, type RewriteSlot } from "./index-rewriter.ts";
+import type { Unreadable } from "../state/index/reading.ts";
+import type { RunPorts } from "./run-writer.ts";
 import { Job } from "./job.ts";
 import { SleepBatch } from "./sleep-batch.ts";
 import { dataBytesOf, maySleep, wakeAheadMs } from "./sleep-rules.ts";
@@ -29,6 +30,9 @@ const BATCH_BYTES_MIN = 4096;
 const DATA_BYTES_MAX = 1024 * 1024 * 1024;
 /** Share of their memory that awake actors keep while the process is short of memory. */
 const SCARCE_SHARE = 0.25;
+/** Time between two checkpoints while the process is short of memory. It doubles after each one that frees nothing. */
+const SCARCE_SPACING_MS = 2000;
+const SCARCE_SPACING_MS_MAX = 64_000;
 /** The index's deleted keys get a run of their own from this number on. */
 const DELETED_KEYS_MAX = 256;
 
@@ -57,8 +61,13 @@ export class SleepUpkeep {
   readonly #ports: UpkeepPorts & RunPorts;
   /** Value of `counters.grownBytes` when actors were last chosen. */
   #grownBefore = 0;
+  /** Estimated memory of the actors that stayed awake then. */
+  #keptBytes = 0;
   /** Time on the agents' clock at which actors were last chosen for a checkpoint. */
   #chosenAtMs = 0;
+  #scarceSpacingMs = SCARCE_SPACING_MS;
+  /** Number of small packs that emptying them has left. Undefined while that is in progress. */
+  #smallPacksLeft: number | undefined = 0;
   #batch: SleepBatch | undefined;
 
   constructor(host: PartitionProcessor, ports: UpkeepPorts) {
@@ -82,7 +91,11 @@ export class SleepUpkeep {
       isRunAdded: () => this.#batch !== undefined,
       sleepers: () => state.sleepers.count,
       agents: () =>
-        new Map(state.agents.values().map((each) => [each.sleepers?.number ?? 0, each.name])),
+        new Map(
+          state.agents
+            .values()
+            .flatMap(({ sleepers, name }) => (sleepers ? [[sleepers.number, name] as const] : [])),
+        ),
     });
     host.onChange = () => {
       this.background.review();
@@ -116,9 +129,19 @@ export class SleepUpkeep {
     return this.#host.state.counters.grownBytes - this.#grownBefore;
   }
 
+  /** Estimated memory of the awake actors, without their live instances. */
+  get awakeBytes(): number {
+    return Math.max(0, this.#keptBytes + this.grownBytes);
+  }
+
   /** Whether the awake actors need a checkpoint, so that some can sleep. It also bounds the memory of a recovery, which puts none to sleep. */
   get isPressing(): boolean {
-    return this.grownBytes > this.#bytesMax && this.#isEnabled;
+    if (!this.#isEnabled) return false;
+    if (this.grownBytes > this.#bytesMax) return true;
+    // A node that refuses messages for lack of memory has no growth.
+    const { ports, clock } = this.#host;
+    if (!ports.isMemoryScarce() || this.awakeBytes <= this.#bytesMax) return false;
+    return clock.nowMs() >= this.#chosenAtMs + this.#scarceSpacingMs;
   }
 
   /** Whether a checkpoint of an unchanged partition would put actors to sleep. */
@@ -131,10 +154,11 @@ export class SleepUpkeep {
     const { state, waker, clock } = this.#host;
     // A full log needs its checkpoint at once, and the disk may have no space for more.
     const actors = isLogFull ? [] : this.#choose();
+    this.#keptBytes = this.awakeBytes;
     this.#grownBefore = state.counters.grownBytes;
     this.#chosenAtMs = clock.nowMs();
     const hasDeleted = state.sleepers.index.deleted.size >= DELETED_KEYS_MAX && !isLogFull;
-    if ((actors.length === 0 && !hasDeleted) || this.rewriter.wantsScrub) return undefined;
+    if ((actors.length === 0 && !hasDeleted) || this.rewriter.isErasing) return undefined;
     const maySleep = (actor: Actor): boolean => this.#maySleep(actor);
     this.#batch = new SleepBatch(this.#host, { ...this.#ports, maySleep }, actors);
     return new Job(this.#batch.store(), waker.readings);
@@ -142,7 +166,12 @@ export class SleepUpkeep {
 
   /** Called just before a checkpoint captures the state. */
   commit(): void {
-    this.#batch?.commit();
+    const freedBytes = this.#batch?.commit() ?? 0;
+    this.#keptBytes -= freedBytes;
+    const isFutile = freedBytes === 0 && this.#host.ports.isMemoryScarce();
+    const doubledMs = Math.min(2 * this.#scarceSpacingMs, SCARCE_SPACING_MS_MAX);
+    this.#scarceSpacingMs = isFutile ? doubledMs : SCARCE_SPACING_MS;
+    this.#host.ports.executor.dropped(freedBytes);
     this.#batch = undefined;
     for (const { sleepers } of this.#host.state.agents.values()) sleepers?.prune();
     this.rewriter.hasChanged = false;
@@ -150,7 +179,7 @@ export class SleepUpkeep {
   }
 
   #choose(): Actor[] {
-    const { state, clock, rehearsals } = this.#host;
+    const { state, clock } = this.#host;
     this.mayFindSleepers = false;
     if (!this.#isEnabled) return [];
     let [memoryBytes, storedBytes] = [0, 0];
@@ -160,21 +189,19 @@ export class SleepUpkeep {
       memoryBytes += ACTOR_BYTES + bytes;
       storedBytes += STORED_ACTOR_BYTES + bytes;
     }
+    this.#keptBytes = memoryBytes - this.grownBytes;
     const isShort = memoryBytes > this.#bytesMax / 2;
     this.mayFindSleepers = isShort ? storedBytes > 0 : storedBytes >= BATCH_BYTES_MIN;
     const idleUntilMs = clock.nowMs() - this.#ports.intervalMs;
     const chosen = sized.filter(({ actor, bytes }) => {
-      if (rehearsals.isRunning || bytes > DATA_BYTES_MAX) return false;
+      if (bytes > DATA_BYTES_MAX) return false;
       const isIdle = actor.activeMs <= idleUntilMs;
       if (actor.live === undefined) return (isIdle || isShort) && this.#maySleep(actor);
       const isUnused = isIdle || (isShort && actor.activeMs < this.#chosenAtMs);
       return isUnused && bytes >= HEAVY_BYTES && this.#maySleep(actor);
     });
     const chosenBytes = sum(chosen.map(({ bytes }) => STORED_ACTOR_BYTES + bytes));
-    const leaving = isShort || chosenBytes >= BATCH_BYTES_MIN ? chosen : [];
-    const stayingBytes = memoryBytes - sum(leaving.map(({ bytes }) => ACTOR_BYTES + bytes));
-    state.counters.leftBytes = state.counters.grownBytes - stayingBytes;
-    return leaving.map(({ actor }) => actor);
+    return isShort || chosenBytes >= BATCH_BYTES_MIN ? chosen.map(({ actor }) => actor) : [];
   }
 
   #maySleep(actor: Actor): boolean {
@@ -205,7 +232,12 @@ export class SleepUpkeep {
     const garbageBytes = sum(sparse.map(([{ length }, bytes]) => length - bytes));
     if (garbageBytes >= Math.max(indexBytes, GARBAGE_BYTES_MIN))
       this.condemn(sparse.map(([pack]) => pack.number));
-    if (small.length >= SMALL_PACKS_MAX + indexBytes / SMALL_PACK_BYTES)
-      this.condemn(small.map(([pack]) => pack.number));
+    // With little memory, emptying packs makes many small ones itself.
+    if (this.condemned.size === 0) this.#smallPacksLeft ??= small.length;
+    const smallMax =
+      SMALL_PACKS_MAX + indexBytes / SMALL_PACK_BYTES + 2 * (this.#smallPacksLeft ?? Infinity);
+    if (small.length < smallMax) return;
+    this.#smallPacksLeft = undefined;
+    this.condemn(small.map(([pack]) => pack.number));
   }
 }

@@ -24,7 +24,7 @@ import { envelopeFlags, envelopeParts } from "../../message/envelope.ts";
 import { tellAskers } from "../apply-control.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import { TRAIT } from "../state/agent-sleepers.ts";
-import { Readings, Unreadable } from "./index/reading.ts";
+import { Readings, Unreadable } from "../state/index/reading.ts";
 import {
   readSleeper,
   shareWithSleepers,
@@ -184,15 +184,15 @@ export class Waker {
   /** Wakes the actors that were read, and continues what has waited for them. Called in each round of the worker's loop. */
   step(isOpen: boolean): void {
     const { frames } = this.#host;
-    this.#forgetOld();
     const wokenBefore = this.woken;
     for (let next = this.#read.peek(); next !== undefined; next = this.#read.peek()) {
       if (!frames.openFrame.reserve(ENTRY_HEADER_BYTES + next.address.length)) break;
       this.#wake(this.#read.shift()!);
     }
-    // Timers and deadlines that are overdue come before the messages that have woken the actors.
+    // Fires overdue timers before the clients' messages that have woken the actors are accepted.
     if (this.woken > wokenBefore && isOpen) this.#host.tick();
     frames.writeWaiting();
+    this.#forgetOld();
     if (this.#ended.length === 0) return;
     const ended = this.#ended;
     this.#ended = [];
@@ -205,7 +205,8 @@ export class Waker {
 
   #forgetOld(): void {
     if (this.#absent.size > ABSENT_MAX) this.#absent.clear();
-    if (this.#damaged.size === 0) return;
+    // A waiting turn needs all its receivers to be known at once, however long their reads take together.
+    if (this.#damaged.size === 0 || this.#host.frames.hasWaiting) return;
     const nowMs = this.#host.clock.elapsedMs();
     for (const [address, failure] of this.#damaged) {
       // Keeps a failure for one step at least, so that what has waited for it can continue.

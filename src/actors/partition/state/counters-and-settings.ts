@@ -19,8 +19,6 @@ export class PartitionCounters {
   longestReplay = 0;
   /** Estimated memory that actors, values, timers and messages have added. Actors that leave are not subtracted, so only its growth has a meaning. */
   grownBytes = 0;
-  /** Part of `grownBytes` that had left memory, or was about to, when sleepers were last chosen. */
-  leftBytes = 0;
   /** Size of the newest checkpoint. */
   checkpointBytes = 0;
 }

@@ -3,11 +3,11 @@
  * A rehearsal changes no actor, but wakes those that it tries. It upgrades one copy in each step, so that turns run in between.
  */
 import { type AgentRevision, hasSameMemory, memoryKeyOf } from "../../agent/agent-revision.ts";
-import { type StandIn, standInsOf } from "../sleep/stand-ins.ts";
 import type { Actor } from "../state/actor.ts";
+import type { StandIn } from "../state/agent-sleepers.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import { HostFailure, orHostFailure } from "./host-failures.ts";
-import type { RehearsalOutcome, ReplayResult } from "./turn-batch.ts";
+import type { MissingCode, RehearsalOutcome, ReplayResult } from "./turn-batch.ts";
 import type { TurnHost } from "./turn-host.ts";
 
 /** Groups of actors that all partitions together try, so that a deployment's time does not grow with the versions on which actors sleep. */
@@ -37,6 +37,7 @@ export class Rehearsals {
   private waking = 0;
   /** The replay that a rehearsal has requested for its next copy. */
   private replay: { readonly actor: Actor; failure?: RehearsalOutcome } | undefined;
+  private awaitsCode = false;
 
   constructor(host: TurnHost) {
     this.host = host;
@@ -53,7 +54,7 @@ export class Rehearsals {
     const share = state.agents.get(revision.agent);
     const awake = (): Actor[] =>
       [...(share?.actors ?? [])].filter((each) => needsUpgrade(each, revision));
-    const standIns = (share ? standInsOf(state, share) : []).filter(({ actor }) =>
+    const standIns = (share ? this.host.standInsOf(share) : []).filter(({ actor }) =>
       needsUpgrade(actor, revision),
     );
     const groups = chooseGroups([...awake(), ...standIns.map(({ actor }) => actor)], state);
@@ -79,7 +80,7 @@ export class Rehearsals {
   /** Does a bounded amount of work. Returns true if the next call can continue without waiting. */
   step(): boolean {
     const [rehearsal] = this.running;
-    if (rehearsal === undefined) return false;
+    if (rehearsal === undefined || this.awaitsCode) return false;
     const { revision, left, results } = rehearsal;
     const actor = left.at(-1);
     if (actor === undefined) {
@@ -90,12 +91,15 @@ export class Rehearsals {
     if (needsUpgrade(actor, revision)) {
       const source = sourceOf(actor);
       const failure = this.replay?.actor === source ? this.replay.failure : undefined;
-      if (failure === undefined && source.phase.kind === "idle" && source.live === undefined) {
+      // A ready actor may wait for its code, or for a quota.
+      const mayReplay = source.phase.kind === "idle" || source.phase.kind === "ready";
+      if (failure === undefined && mayReplay && source.live === undefined) {
         this.replay = { actor: source };
         this.host.turns.requestReplay(source);
       }
       if (source.phase.kind === "recovering" || source.unwritten > 0) return false;
       const outcome = failure ?? this.rehearse(source, revision);
+      if (outcome === "awaits-code") return false;
       if (outcome !== undefined) {
         const { address, failedUpgrade } = source;
         const isBusy = source.isBusy || (outcome.kind === "done" && outcome.waits === true);
@@ -118,15 +122,33 @@ export class Rehearsals {
   }
 
   /** Returns undefined if the actor can't be tried now. */
-  private rehearse(actor: Actor, revision: AgentRevision): RehearsalOutcome | undefined {
+  private rehearse(
+    actor: Actor,
+    revision: AgentRevision,
+  ): RehearsalOutcome | "awaits-code" | undefined {
     const { upgrades, ports, turns } = this.host;
     if (actor.live === undefined) {
       const reason = turns.hostFailures.replayFailureOf(actor);
-      return reason === undefined ? undefined : failedInHost(reason);
+      if (reason !== undefined) return failedInHost(reason);
+      const missing = ports.executor.missingCode(actor.revision);
+      return missing && this.awaitCode(actor, missing);
     }
     const request = upgrades.requestFor(actor, revision);
     const outcome = orHostFailure(() => ports.executor.rehearse(actor, request));
-    return outcome instanceof HostFailure ? failedInHost(outcome.reason) : outcome;
+    return outcome instanceof HostFailure ? this.awaitCode(actor, outcome) : outcome;
+  }
+
+  private awaitCode(
+    actor: Actor,
+    { reason, whenLoaded }: MissingCode,
+  ): RehearsalOutcome | "awaits-code" {
+    if (whenLoaded === undefined) return failedInHost(reason);
+    this.awaitsCode = true;
+    whenLoaded((failure) => {
+      this.awaitsCode = false;
+      if (failure !== undefined) this.replay = { actor, failure: failedInHost(failure) };
+    });
+    return "awaits-code";
   }
 }
 

@@ -2,7 +2,7 @@
 import { sum } from "../../../../base/collections/long-lists.ts";
 import { LruCache } from "../../../../base/collections/lru-cache.ts";
 import {
-  type Block,
+  type IndexBlock,
   decodeBlock,
   decodeFooter,
   type Footer,
@@ -16,7 +16,7 @@ import { readChecked, type BlobReading } from "./reading.ts";
 const ITEM_BYTES = 160;
 
 export class IndexCache {
-  readonly #cached: LruCache<IndexPart | Block, Footer | IndexEntry[]>;
+  readonly #cached: LruCache<IndexPart | IndexBlock, Footer | IndexEntry[]>;
 
   constructor(bytesMax: number) {
     this.#cached = new LruCache(bytesMax);
@@ -28,17 +28,19 @@ export class IndexCache {
     const place = footerPlaceOf(part);
     // Checks the cache again, because other readings may have waited for the same bytes.
     return yield* readChecked(place, (bytes) => {
-      const footer = (this.#cached.get(part) as Footer) ?? decodeFooter(place.sha256, bytes);
+      const footer =
+        (this.#cached.get(part) as Footer | undefined) ?? decodeFooter(place.sha256, bytes);
       if (footer) this.#cached.set(part, footer, bytes.length + footer.blocks.length * ITEM_BYTES);
       return footer;
     });
   }
 
-  *block(block: Block): BlobReading<IndexEntry[]> {
+  *block(block: IndexBlock): BlobReading<IndexEntry[]> {
     const known = this.#cached.get(block);
     if (known !== undefined) return known as IndexEntry[];
     return yield* readChecked(block, (bytes) => {
-      const entries = (this.#cached.get(block) as IndexEntry[]) ?? decodeBlock(block, bytes);
+      const entries =
+        (this.#cached.get(block) as IndexEntry[] | undefined) ?? decodeBlock(block, bytes);
       if (entries) this.#cached.set(block, entries, bytesOf(entries));
       return entries;
     });
