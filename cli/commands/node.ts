@@ -131,12 +131,12 @@ function readyText(status: NodeStatus): string {
 
 function storageText({ storage }: NodeStatus): string {
   if (storage === undefined) return "";
-  const { engine, directory, bytes, bytesMax, logBytes, logBytesMax, full } = storage;
+  const { engine, directory, bytes, bytesMax, totalBytes, totalBytesMax, full } = storage;
   const { durability, durabilityVerified } = storage;
   const profile = `${durability}${durabilityVerified ? "" : " (unverified)"}`;
-  const all = bytesMax === 0 ? `${bytes} bytes` : `${bytes} of ${bytesMax} bytes`;
-  const log = logBytesMax === 0 ? "" : `, log ${logBytes} of ${logBytesMax}`;
-  return `${engine} ${directory}, ${profile}, ${all}${log}${full ? ", FULL" : ""}`;
+  const space = totalBytesMax === 0 ? "" : ` of ${totalBytesMax}`;
+  const total = totalBytes === 0 ? "" : `; with all stored actors ${totalBytes}${space} bytes`;
+  return `${engine} ${directory}, ${profile}, ${bytes} of ${bytesMax} bytes${full ? ", FULL" : ""}${total}`;
 }
 
 function historyText({ history }: NodeStatus): string {

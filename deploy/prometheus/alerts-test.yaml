@@ -26,15 +26,15 @@ tests:
       - { eval_time: 8m, alertname: CaxtonNoLeader }
       - { eval_time: 8m, alertname: CaxtonNodeUnreachable }
       - { eval_time: 8m, alertname: CaxtonDeadLetters }
-  - name: a message becomes a dead letter, and the log fills up
+  - name: a message becomes a dead letter, and the disk fills up
     interval: 15s
     input_series:
       - {
           series: 'caxton_dead_letters_added_total{job="caxton", instance="a"}',
           values: 0x20 1x200,
         }
-      - { series: 'caxton_storage_log_bytes{job="caxton", instance="a"}', values: 0+1x200 }
-      - { series: 'caxton_storage_log_bytes_max{job="caxton", instance="a"}', values: 100x200 }
+      - { series: 'caxton_storage_bytes{job="caxton", instance="a"}', values: 0+1x200 }
+      - { series: 'caxton_storage_bytes_max{job="caxton", instance="a"}', values: 100x200 }
     alert_rule_test:
       - { eval_time: 4m, alertname: CaxtonDeadLetters }
       - eval_time: 7m
@@ -45,53 +45,14 @@ tests:
               summary: New dead letters on a
               description: "'caxton dead-letter list' shows the messages and the reasons. Retry them when the cause is fixed."
       - { eval_time: 25m, alertname: CaxtonDeadLetters }
-      - { eval_time: 30m, alertname: CaxtonLogNearlyFull }
+      - { eval_time: 30m, alertname: CaxtonDiskNearlyFull }
       - eval_time: 40m
-        alertname: CaxtonLogNearlyFull
-        exp_alerts:
-          - exp_labels: { severity: page, job: caxton, instance: a }
-            exp_annotations:
-              summary: The log of a has used 160% of its space
-              description: When it is full, new messages are refused with STORAGE_FULL. Free space on the file system, raise storage.sizeBytesMax, or release quarantined actors, which keep the log from being trimmed.
-  - name: a is short of storage, b stays short of memory, and c has a short peak
-    interval: 15s
-    input_series:
-      - { series: 'caxton_storage_scarce{job="caxton", instance="a"}', values: 0x40 1x200 }
-      - { series: 'caxton_growth_refused{job="caxton", instance="a"}', values: 0x110 1x200 }
-      - { series: 'caxton_memory_scarce{job="caxton", instance="b"}', values: 0x40 1x70 0 1x200 }
-      - { series: 'caxton_memory_full{job="caxton", instance="b"}', values: 0x40 1x75 0 1x200 }
-      - { series: 'caxton_memory_scarce{job="caxton", instance="c"}', values: 0x100 1x8 0x200 }
-      - { series: 'caxton_memory_full{job="caxton", instance="c"}', values: 0x104 1x1 0x200 }
-    alert_rule_test:
-      - { eval_time: 25m, alertname: CaxtonGrowthRefused }
-      - eval_time: 30m
         alertname: CaxtonDiskNearlyFull
         exp_alerts:
           - exp_labels: { severity: page, job: caxton, instance: a }
             exp_annotations:
-              summary: The storage of a is nearly full
-              description: The node will refuse growth, and then all messages. 'caxton node status' says what is short. Delete data, or add space.
-      - eval_time: 30m
-        alertname: CaxtonGrowthRefused
-        exp_alerts:
-          - exp_labels: { severity: page, job: caxton, instance: a }
-            exp_annotations:
-              summary: a refuses growth
-              description: New actors and sends are refused, and turns that add data fail. 'caxton node status' says whether storage or memory is short. Delete data or add capacity, and then retry the dead letters.
-      - eval_time: 30m
-        alertname: CaxtonMemoryScarce
-        exp_alerts:
-          - exp_labels: { severity: ticket, job: caxton, instance: b }
-            exp_annotations:
-              summary: b stays near its memory limit
-              description: It unloads actors early, and may refuse growth or all messages. Raise limits.memoryBytesMax, or add a node.
-      - eval_time: 30m
-        alertname: CaxtonMemoryFull
-        exp_alerts:
-          - exp_labels: { severity: page, job: caxton, instance: b }
-            exp_annotations:
-              summary: b has reached its memory limit
-              description: New messages are refused with MEMORY_FULL. Raise limits.memoryBytesMax, add a node, or delete ephemeral actors, which never leave memory.
+              summary: a has used 160% of its space
+              description: When it is full, new messages are refused with STORAGE_FULL. Free space on the file system, raise storage.sizeBytesMax, or release quarantined actors, which keep the log from being trimmed.
   - name: a message of a NATS client is refused
     interval: 15s
     input_series:

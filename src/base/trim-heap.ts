@@ -3,17 +3,14 @@
  * of a small node's memory. That memory would count against `limits.memoryBytesMax` for good.
  */
 import { performance } from "node:perf_hooks";
+import { openLibc } from "./libc.ts";
 
-/** Minimum time between two trims, as a multiple of the duration of the first one. A trim stops the thread for some milliseconds. */
+/** Minimum time between two trims, as a multiple of the duration of the earlier one. A trim stops the thread for some milliseconds. */
 const PAUSE_FACTOR = 20;
 const SIGNATURES = { malloc_trim: { arguments: ["u64"], return: "i32" } } as const;
 
 interface Libc {
   malloc_trim(keptBytes: bigint): number;
-}
-
-interface Ffi {
-  dlopen(path: null, signatures: typeof SIGNATURES): { readonly functions: Libc };
 }
 
 let libc: Libc | undefined;
@@ -23,14 +20,13 @@ let nextMs = 0;
 export function trimHeap(): void {
   const startMs = performance.now();
   if (startMs < nextMs) return;
-  (libc ??= openLibc()).malloc_trim(0n);
+  (libc ??= openGlibc()).malloc_trim(0n);
   nextMs = performance.now() + PAUSE_FACTOR * (performance.now() - startMs);
 }
 
-function openLibc(): Libc {
+function openGlibc(): Libc {
   try {
-    const ffi = process.getBuiltinModule("node:ffi") as unknown as Ffi;
-    return ffi.dlopen(null, SIGNATURES).functions;
+    return openLibc(SIGNATURES) as Libc;
   } catch {
     return { malloc_trim: () => 0 };
   }

@@ -308,6 +308,7 @@ export function createKernel(
     node,
     tasks,
     async start() {
+      tombstones.changes.watch();
       await runtime.start();
       const { open } = pool;
       // A reset that damaged sleepers hold up must not keep the node down. The reconciler repeats it, and reports the failure.
@@ -328,6 +329,7 @@ export function createKernel(
       const stopped = runtime.stop();
       subscriptions.close();
       outputs.close();
+      tombstones.changes.close();
       agentLogs.close();
       await Promise.all([builds.stop(), inspector.stop(), stopped]);
       await agentLogs.flush();

@@ -95,6 +95,7 @@ export function createPool(options: KernelOptions, data: KernelData, inputs: Poo
     },
     collectGarbage: () => globalThis.gc?.(),
     trim: trimHeap,
+    changed: () => later.get().growth.update(),
   });
 
   const { url } = config.backup;
@@ -121,8 +122,6 @@ export function createPool(options: KernelOptions, data: KernelData, inputs: Poo
   const storage: Storage = {
     ...retrying,
     blobs: archiver?.guard(retrying.blobs) ?? retrying.blobs,
-    // Keeps the history out of the space that the node has in reserve.
-    bytesFree: async () => Math.min(await retrying.bytesFree(), later.get().growth.spareBytes),
     log: {
       ...retrying.log,
       usage: (partitions = later.get().pool.owned) => retrying.log.usage(partitions),
@@ -201,7 +200,14 @@ export function createPool(options: KernelOptions, data: KernelData, inputs: Poo
     failed: (error) => listener.get().failed(error),
   });
   const health = new NodeHealth({ availability, appender, pool, memory, events });
-  const growth = new GrowthGuard({ config, log, storage, memory, pool });
+  const growth = new GrowthGuard({
+    config,
+    log,
+    storage,
+    memory,
+    historyBytes: () => pool.retention.usage.bytes,
+    announce: (refusals) => pool.threads.set({ kind: "growth-refusals", refusals }),
+  });
   later.set({ pool, health, growth });
   return { pool, health, memory, growth, blobs, storage, archiver, excerptReader };
 }

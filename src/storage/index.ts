@@ -46,6 +46,7 @@ export {
   type StoredRecord,
   type Stores,
 } from "./port.ts";
+export { RecordChanges } from "./record-changes.ts";
 export { policyOf, type RecordKey } from "./record-kinds.ts";
 export { repeatUntil, withRetries } from "./retrying-storage.ts";
 export { SharedList } from "./shared-list.ts";

@@ -313,8 +313,6 @@ export interface Storage {
 export interface StorageSpace {
   /** Size of one copy of the log, the blobs and the records. */
   readonly bytes: number;
-  /** The log's part of `bytes`. */
-  readonly logBytes: number;
   /** Bytes that can still be stored. Infinity if the engine knows no bound. */
   readonly bytesFree: number;
   /** The source of `bytesFree`: the file system, the limit of the NATS account, or the maximum size of the blob stream. */

@@ -372,11 +372,7 @@ describe("the node", () => {
     ]);
     expect(now!.process!.rssBytes).toBeGreaterThan(now!.process!.heapBytes);
     expect(now!.process!.cpuSeconds).toBeGreaterThan(0);
-    expect(now!.storage).toMatchObject({
-      engine: "embedded",
-      full: false,
-      logBytesMax: 67_108_864,
-    });
+    expect(now!.storage).toMatchObject({ engine: "embedded", full: false, bytesMax: 67_108_864 });
     // Some defaults depend on the machine and the number of partitions.
     const { limits } = loadConfig({ sets: ["workers.count=1", "partitions.count=4"] });
     expect(now!.limits).toEqual(limits);

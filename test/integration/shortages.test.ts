@@ -12,7 +12,6 @@ import { smallDisk } from "./nats/small-disk.ts";
 import { removeFolders } from "./nats/support.ts";
 
 const SOON = { timeout: 60_000, interval: 50 };
-const REFUSED = "STORAGE_QUOTA_EXCEEDED";
 const ONE = "default/probe/one";
 const LARGE = `put large ${randomBytes(150_000).toString("base64")}`;
 
@@ -64,7 +63,7 @@ async function expectRefusedGrowth(node: Node, reason: RegExp): Promise<void> {
   await expect.poll(() => metricsOf(node), SOON).toMatchObject({ growth_refused: 1, ready: 1 });
   expect((await statusOf(node)).warnings.join("\n")).toMatch(reason);
   await expect.poll(() => ask(node, ONE, "get small"), SOON).toBe("abc");
-  await expect.poll(() => ask(node, ONE, "put more a"), SOON).toBe(REFUSED);
+  expect(await ask(node, "default/probe/new", "self")).toBe("STORAGE_FULL");
 }
 
 test("counts blobs beyond the limit of the log, also after a restart, and refuses nothing", async () => {
@@ -80,17 +79,18 @@ test("counts blobs beyond the limit of the log, also after a restart, and refuse
 
   const node = await start({ sets, directory: first.server.directory });
   await expect
-    .poll(async () => (await statusOf(node)).storage!.bytes, SOON)
+    .poll(async () => (await statusOf(node)).storage!.totalBytes, SOON)
     .toBeGreaterThan(2 * logBytesMax);
   const { storage, partitions } = await statusOf(node);
-  expect(storage!.logBytes).toBeLessThanOrEqual(logBytesMax);
-  expect(storage!.logBytesMax).toBe(logBytesMax);
-  expect(storage!.bytesMax).toBeGreaterThan(storage!.bytes);
+  expect(storage!.bytes).toBeLessThanOrEqual(logBytesMax);
+  expect(storage!.bytesMax).toBe(logBytesMax);
+  expect(storage!.totalBytesMax).toBeGreaterThan(storage!.totalBytes);
   expect(partitions.reduce((sum, each) => sum + each.sleepingActors, 0)).toBe(200);
   expect(await ask(node, "default/probe/0", "put more a")).toBe("ok");
+  expect(await ask(node, "default/probe/new", "put more a")).toBe("ok");
   const metrics = await metricsOf(node);
   expect(metrics).toMatchObject({ growth_refused: 0, storage_scarce: 0 });
-  expect(metrics["storage_bytes"]).toBeGreaterThan(2 * logBytesMax);
+  expect(metrics["storage_total_bytes"]).toBeGreaterThan(2 * logBytesMax);
   expect(metrics["actor_wakes_total"]).toBeGreaterThan(0);
   expect(metrics["sleeper_index_bytes"]).toBeGreaterThan(0);
 });
@@ -99,7 +99,11 @@ test("refuses growth on a nearly full disk, until a deletion has freed space", a
   const disk = await smallDisk(200);
   if (disk === undefined) return skip();
   const { directory, via } = disk;
-  const node = await start({ directory, via, sets: ["snapshots.intervalMs=100"] });
+  const node = await start({
+    directory,
+    via,
+    sets: ["snapshots.intervalMs=100", "retention.logMs=0"],
+  });
   for (const name of ["probe", "large"]) await deployProbe(node, name);
   await ask(node, ONE, "put small abc");
   // Ends in the middle of a segment of the log, so that no new segment takes the free space below.
@@ -108,7 +112,7 @@ test("refuses growth on a nearly full disk, until a deletion has freed space", a
     .poll(async () => (await metricsOf(node))["sleeping_actors"], SOON)
     .toBeGreaterThanOrEqual(50);
 
-  // The reserve is an eighth of storage.sizeBytesMax, 8 MiB. The disk is filled again and again, because the node deletes history.
+  // The reserve is an eighth of storage.sizeBytesMax, 8 MiB. The disk is filled again and again, because checkpoints free space.
   await expect
     .poll(() => (disk.fill(14), metricsOf(node)), SOON)
     .toMatchObject({ storage_scarce: 1, growth_refused: 0, warnings: 1 });
@@ -121,7 +125,7 @@ test("refuses growth on a nearly full disk, until a deletion has freed space", a
   expect(await ask(node, "default/large/0", "list")).toBe("large");
   const { message, detail } = await refusal(node.wire.askText("default/probe/new", "self"));
   expect(detail).toMatchObject({ code: "STORAGE_FULL", retryable: true });
-  expect(message).toMatch(/refuses growth, because .* enlarge the disk/);
+  expect(message).toMatch(/refuses new actors and sends, because .* enlarge the disk/);
 
   const { agents } = node.wire;
   await node.wire.call(agents.deleteAgent.bind(agents), { namespace: "default", name: "large" });
@@ -154,36 +158,29 @@ test("refuses growth near the limit of the NATS account, and lets stored sends w
   await expect.poll(() => ask(node, ONE, "get sent"), SOON).toBe("a");
   await expect
     .poll(() => metricsOf(node), SOON)
-    .toMatchObject({ storage_bytes_max: Infinity, warnings: 0 });
-  expect((await statusOf(node)).storage!.bytesMax).toBe(0);
+    .toMatchObject({ storage_total_bytes_max: Infinity, warnings: 0 });
+  expect((await statusOf(node)).storage!.totalBytesMax).toBe(0);
 });
 
-test("refuses growth when actors that can't sleep fill the memory, until they are deleted", async () => {
-  const bytesMax = 512 * MIB;
-  const sets = [`limits.memoryBytesMax=${bytesMax}`, "storage.sizeBytesMax=1Gi"];
+test("refuses new actors when memory is nearly full, until actors are deleted", async () => {
+  const bytesMax = 768 * MIB;
   // No actor sleeps at this cluster version.
-  const node = await start({ sets: [...sets, "cluster.versionMax=7", "limits.liveActorsMax=20"] });
-  for (const name of ["probe", "large"]) await deployProbe(node, name);
+  const node = await start({ sets: [`limits.memoryBytesMax=${bytesMax}`, "cluster.versionMax=7"] });
+  await deployProbe(node);
   await ask(node, ONE, "put small abc");
-  await fill(node, "large", 400);
   await node.wire.deploy(manifest("hostile", "{durability: ephemeral}"), fixtureModule("hostile"));
   let actors = 0;
-  // Fills the rest in steps of 16 MiB, but not up to the limit itself, at which all messages are refused.
-  const grow = async (): Promise<Record<string, number>> => {
-    const metrics = await metricsOf(node);
-    if (metrics["memory_bytes"]! < 0.9 * bytesMax)
-      await ask(node, `default/hostile/${actors++}`, "memory");
-    return metrics;
-  };
-  await expect.poll(grow, SOON).toMatchObject({ growth_refused: 1, memory_scarce: 1 });
-  await expect.poll(() => ask(node, ONE, "get small"), SOON).toBe("abc");
-  const refusedWhy = async (): Promise<string> => {
-    await grow();
-    return node.wire.askText(`default/probe/${actors++}`, "self").catch(String);
-  };
-  await expect.poll(refusedWhy, SOON).toMatch(/actors that can't sleep hold \d+ MiB/);
+  // Each actor takes 16 MiB for good, which is less than the distance from the refusals to the limit.
+  const grow = (): Promise<string> =>
+    node.wire.askText(`default/hostile/${actors++}`, "memory").catch(String);
+  const slowly = { ...SOON, interval: 250 };
+  await expect.poll(grow, slowly).toMatch(/refuses new actors, because its memory is nearly full/);
+  await expect
+    .poll(async () => (await grow(), metricsOf(node)), slowly)
+    .toMatchObject({ growth_refused: 1, memory_scarce: 1, memory_full: 0 });
+  await expect.poll(() => ask(node, ONE, "put more a"), SOON).toBe("ok");
 
   const { agents } = node.wire;
-  await node.wire.call(agents.deleteAgent.bind(agents), { namespace: "default", name: "large" });
+  await node.wire.call(agents.deleteAgent.bind(agents), { namespace: "default", name: "hostile" });
   await expect.poll(() => ask(node, "default/probe/new", "put more a"), SOON).toBe("ok");
 });

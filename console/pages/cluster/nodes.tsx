@@ -93,11 +93,7 @@ function NodeCard({
     Actors: wholeNumber(sum(partitions, ({ actors }) => actors)),
     Unhandled: wholeNumber(sum(partitions, ({ pendingMessages }) => pendingMessages)),
     Memory: bytesText(process?.rssBytes),
-    Storage: storage
-      ? [storage.bytes, ...(storage.bytesMax > 0 ? [storage.bytesMax] : [])]
-          .map((bytes) => bytesText(bytes))
-          .join(" of ")
-      : NOTHING,
+    Storage: storage ? `${bytesText(storage.bytes)} of ${bytesText(storage.bytesMax)}` : NOTHING,
   };
   const problems = [
     ...notReady,

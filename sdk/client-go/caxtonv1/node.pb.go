@@ -800,9 +800,9 @@ type StorageStatus struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Engine    string                 `protobuf:"bytes,1,opt,name=engine,proto3" json:"engine,omitempty"`
 	Directory string                 `protobuf:"bytes,2,opt,name=directory,proto3" json:"directory,omitempty"`
-	// Size of one copy of the log, the snapshots, the checkpoints, the code and the records.
+	// Size of the log.
 	Bytes int64 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	// bytes plus the free space. 0 if the node can't see the free space of its NATS servers.
+	// Space that the log may use: storage.sizeBytesMax, or less if the disk has less.
 	BytesMax int64 `protobuf:"varint,4,opt,name=bytes_max,json=bytesMax,proto3" json:"bytes_max,omitempty"`
 	Fsyncs   int64 `protobuf:"varint,5,opt,name=fsyncs,proto3" json:"fsyncs,omitempty"`
 	Commits  int64 `protobuf:"varint,6,opt,name=commits,proto3" json:"commits,omitempty"`
@@ -813,10 +813,10 @@ type StorageStatus struct {
 	Durability string `protobuf:"bytes,9,opt,name=durability,proto3" json:"durability,omitempty"`
 	// False if the node can't check that the storage servers are configured that way.
 	DurabilityVerified bool `protobuf:"varint,10,opt,name=durability_verified,json=durabilityVerified,proto3" json:"durability_verified,omitempty"`
-	// The log's part of bytes.
-	LogBytes int64 `protobuf:"varint,11,opt,name=log_bytes,json=logBytes,proto3" json:"log_bytes,omitempty"`
-	// The setting storage.sizeBytesMax, or log_bytes plus the free space if that is less.
-	LogBytesMax   int64 `protobuf:"varint,12,opt,name=log_bytes_max,json=logBytesMax,proto3" json:"log_bytes_max,omitempty"`
+	// Size of one copy of the log, the snapshots, the checkpoints, the code and the records. 0 for a node of an earlier release.
+	TotalBytes int64 `protobuf:"varint,11,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"`
+	// total_bytes plus the free space. 0 if the node can't see the free space of its NATS servers.
+	TotalBytesMax int64 `protobuf:"varint,12,opt,name=total_bytes_max,json=totalBytesMax,proto3" json:"total_bytes_max,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -921,16 +921,16 @@ func (x *StorageStatus) GetDurabilityVerified() bool {
 	return false
 }
 
-func (x *StorageStatus) GetLogBytes() int64 {
+func (x *StorageStatus) GetTotalBytes() int64 {
 	if x != nil {
-		return x.LogBytes
+		return x.TotalBytes
 	}
 	return 0
 }
 
-func (x *StorageStatus) GetLogBytesMax() int64 {
+func (x *StorageStatus) GetTotalBytesMax() int64 {
 	if x != nil {
-		return x.LogBytesMax
+		return x.TotalBytesMax
 	}
 	return 0
 }
@@ -1977,7 +1977,7 @@ const file_caxton_v1_node_proto_rawDesc = "" +
 	" \x01(\x03R\vturnsFailed\x12%\n" +
 	"\x0eturns_replayed\x18\v \x01(\x03R\rturnsReplayed\x12+\n" +
 	"\x11recovered_pending\x18\f \x01(\x03R\x10recoveredPending\x12'\n" +
-	"\x0fsleeping_actors\x18\r \x01(\x03R\x0esleepingActors\"\xf1\x02\n" +
+	"\x0fsleeping_actors\x18\r \x01(\x03R\x0esleepingActors\"\xf9\x02\n" +
 	"\rStorageStatus\x12\x16\n" +
 	"\x06engine\x18\x01 \x01(\tR\x06engine\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x12\x14\n" +
@@ -1992,9 +1992,10 @@ const file_caxton_v1_node_proto_rawDesc = "" +
 	"durability\x18\t \x01(\tR\n" +
 	"durability\x12/\n" +
 	"\x13durability_verified\x18\n" +
-	" \x01(\bR\x12durabilityVerified\x12\x1b\n" +
-	"\tlog_bytes\x18\v \x01(\x03R\blogBytes\x12\"\n" +
-	"\rlog_bytes_max\x18\f \x01(\x03R\vlogBytesMax\"\x12\n" +
+	" \x01(\bR\x12durabilityVerified\x12\x1f\n" +
+	"\vtotal_bytes\x18\v \x01(\x03R\n" +
+	"totalBytes\x12&\n" +
+	"\x0ftotal_bytes_max\x18\f \x01(\x03R\rtotalBytesMax\"\x12\n" +
 	"\x10GetConfigRequest\"C\n" +
 	"\x11GetConfigResponse\x12.\n" +
 	"\bsettings\x18\x01 \x03(\v2\x12.caxton.v1.SettingR\bsettings\"i\n" +

@@ -88,13 +88,13 @@ export interface NodeStatus {
   readonly storage: {
     readonly engine: string;
     readonly directory: string;
-    /** Size of the log, the blobs and the records. */
+    /** This field and the next one cover only the log. */
     readonly bytes: number;
-    /** `bytes` plus the free space. 0 if the free space is unknown. */
     readonly bytesMax: number;
-    /** Nodes of earlier releases count only the log, and report it as `bytes` and `bytesMax`. */
-    readonly logBytes?: number;
-    readonly logBytesMax?: number;
+    /** Size of the log, the blobs and the records. Nodes of earlier releases omit this field and the next one. */
+    readonly totalBytes?: number;
+    /** `totalBytes` plus the free space. 0 if the free space is unknown. */
+    readonly totalBytesMax?: number;
     readonly fsyncs: number;
     readonly commits: number;
     readonly full: boolean;

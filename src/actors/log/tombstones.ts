@@ -11,6 +11,7 @@ import {
   decodeJson,
   encodeJson,
   JsonRecord,
+  RecordChanges,
   type RecordKey,
   type Storage,
   type StoredRecord,
@@ -171,15 +172,13 @@ export class TombstoneStore {
   readonly #storage: Pick<Storage, "records">;
   /** The last result of `read`, and the revisions of the records that it was made from. */
   #last = { revisions: "", parsed: new ParsedRecords([], undefined), deletions: new Deletions() };
-  #records = new Map<string, StoredRecord>();
-  /** Keys that were written since the last `read` began. Undefined if they are unknown, so that all records must be listed. */
-  #written: Set<string> | undefined;
+  readonly #records = new Map<string, StoredRecord>();
+  /** A node watches these while it runs, so that a deletion does not read the records of all earlier ones. */
+  readonly changes: RecordChanges;
 
   constructor(storage: Pick<Storage, "records">) {
     this.#storage = storage;
-    storage.records.watch?.((key) => {
-      if (key.startsWith(PREFIX)) this.#written?.add(key);
-    });
+    this.changes = new RecordChanges(storage.records, PREFIX);
   }
 
   /** The result of the last `read`. A node reads the tombstones every few seconds, and after its own changes. */
@@ -194,33 +193,17 @@ export class TombstoneStore {
   }
 
   readonly #refresh = coalesce(async () => {
-    const records = await this.#readRecords();
+    for (const [key, record] of await this.changes.take(this.#records.keys())) {
+      if (record === undefined) this.#records.delete(key);
+      else this.#records.set(key, record);
+    }
+    const records = [...this.#records.values()];
     const revisions = records.map(({ key, revision }) => `${key} ${revision}`).join();
     if (revisions !== this.#last.revisions) {
       const parsed = new ParsedRecords(records, this.#last.parsed);
       this.#last = { revisions, parsed, deletions: new Deletions(parsed) };
     }
   });
-
-  /** Returns all records, but reads only the changed ones. JetStream reports no writes, but its `list` does the same. */
-  async #readRecords(): Promise<StoredRecord[]> {
-    const { records } = this.#storage;
-    const written = this.#written;
-    this.#written = records.watch && new Set();
-    try {
-      if (written === undefined)
-        this.#records = new Map((await records.list(PREFIX)).map((each) => [each.key, each]));
-      for (const key of written ?? []) {
-        const record = await records.get(key);
-        if (record === undefined) this.#records.delete(key);
-        else this.#records.set(key, record);
-      }
-    } catch (error) {
-      this.#written = undefined;
-      throw error;
-    }
-    return [...this.#records.values()];
-  }
 
   /** Updates tombstones durably. `change` returns undefined to drop one, and is called again after a write conflict. */
   async change(

@@ -10,7 +10,6 @@ import type { ErrorCode } from "../../base/errors.ts";
 import type { ReadingKind } from "./actor-queries.ts";
 import { selects, statusOf, upgradeWaitsFor } from "./actor-views.ts";
 import { hasUnfinishedRun } from "./apply-schedule.ts";
-import { indexBytesOf } from "./footprint.ts";
 import { futileRetryRefusal } from "./intake/retry-admission.ts";
 import { retryRefusal } from "./mail/over-quota.ts";
 import { standInsOf } from "./sleep/stand-ins.ts";
@@ -41,7 +40,6 @@ export const OUTDATED_EXAMPLES_MAX = 3;
 export type WorkerQueryKind =
   | Exclude<CommandKind, "timed-out">
   | "blobs"
-  | "footprint"
   | "quota-use"
   | "rehearse"
   | "renewal-obstacles"
@@ -252,7 +250,7 @@ export function partitionCounts(processor: PartitionProcessor): PartitionCounts 
     frame: processor.frames.committedFrameNo,
     actors: state.actors.size + state.sleepers.count,
     sleepingActors: state.sleepers.count,
-    indexBytes: indexBytesOf(state),
+    indexBytes: sum(state.sleepers.index.parts.map(({ pack }) => pack.length)),
     pendingMessages: state.counters.pending,
     deadLetters: state.deadLetters.size,
     turns: state.counters.turns,

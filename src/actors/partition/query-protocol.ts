@@ -7,7 +7,6 @@ import type { OutdatedActors } from "../contract/agents.ts";
 import type { Stall, StallLimits, StreamPosition } from "../contract/ingress.ts";
 import type { RestoredActors } from "../contract/releases.ts";
 import type { ActorWait, KeptCounts } from "../contract/activity.ts";
-import type { Footprint } from "./footprint.ts";
 import type { ActorsQuery, AddressFilter } from "./actor-views.ts";
 import type { QuotaGrants, WorkerReport } from "./quota-reports.ts";
 import type { ReplacedActor, ReplaceOutcome, ReplaceRequest } from "./replacement/replacements.ts";
@@ -62,8 +61,6 @@ interface Reads {
   /** The work that waits while the server is paused. Needs cluster version 6. */
   waiting: [unknown, WaitingWork];
   status: [unknown, PartitionCounts];
-  /** Sent only within a node. Needs a pass over the awake actors. */
-  footprint: [{ readonly countsSleepless: boolean }, Footprint];
   supervisor: [{ readonly actorsMax: number }, SupervisorNode];
   /** Quota usage of the partition's worker. Without `isAll`, covers only agents and namespaces that have a quota. */
   "quota-use": [{ readonly isAll: boolean }, WorkerReport | undefined];

@@ -2,14 +2,11 @@ import { isReading, readAnswer } from "../partition/actor-queries.ts";
 import { answerQuery, partitionCounts, type WorkerQueryKind } from "../partition/queries.ts";
 import type { Query, QueryAnswers } from "../partition/query-protocol.ts";
 import { addressOf } from "../partition/control.ts";
-import { footprintOf } from "../partition/footprint.ts";
 import type { HostedPartition } from "./hosted-partition.ts";
 import type { WorkerQuotas } from "./quotas/worker-quotas.ts";
 
 export interface QueryPorts {
   readonly quotas: WorkerQuotas;
-  /** The setting `snapshots.intervalMs`. */
-  readonly intervalMs: number;
   partition(id: number): HostedPartition;
 }
 
@@ -50,8 +47,6 @@ const HANDLERS: Handlers = {
     const counts = { ...partitionCounts(processor), awakeBytes: upkeep.awakeBytes };
     processor.frames.afterCommit(() => reply(counts));
   },
-  footprint: ({ partition, countsSleepless }, ports, reply) =>
-    reply(footprintOf(ports.partition(partition).processor, countsSleepless, ports.intervalMs)),
   blobs: ({ partition }, ports, reply) => {
     const { processor, checkpointer } = ports.partition(partition);
     const { blobs } = checkpointer;

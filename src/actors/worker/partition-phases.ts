@@ -10,7 +10,7 @@ import {
 import { IDLE } from "../partition/state/actor.ts";
 import type { PartitionRecovery } from "../partition/checkpoint/recovery.ts";
 import { onOwnClock } from "../partition/state/partition-clock.ts";
-import type { QuotaRefusal } from "../partition/state/quota-use.ts";
+import type { GrowthRefusals } from "../partition/state/growth-refusals.ts";
 import type { Post } from "./shard-output.ts";
 import type { WorkerStart } from "./worker-protocol.ts";
 import type { OpenPartition } from "./to-worker.ts";
@@ -27,7 +27,7 @@ export class PartitionPhases {
   /** Partitions that are closing. Their memory is freed when their replays in flight have ended. */
   private readonly closing = new Map<number, HostedPartition>();
   private clusterVersion = FIRST_CLUSTER_VERSION;
-  private growthRefusal: QuotaRefusal | undefined;
+  private growthRefusals: GrowthRefusals = {};
 
   constructor(start: WorkerStart, ports: PartitionPhasesPorts) {
     this.start = start;
@@ -39,17 +39,17 @@ export class PartitionPhases {
     for (const partition of this.ports.partitions.values()) this.raiseClusterVersion(partition);
   }
 
-  setGrowthRefusal(refusal: QuotaRefusal | undefined): void {
-    this.growthRefusal = refusal;
+  setGrowthRefusals(refusals: GrowthRefusals): void {
+    this.growthRefusals = refusals;
     for (const { processor } of this.ports.partitions.values())
-      processor.state.local.nodeRefusal = refusal;
+      processor.state.local.growthRefusals = refusals;
   }
 
   finishRecovery(recovery: PartitionRecovery, clocksAheadMs: readonly number[]): void {
     const { id, time } = recovery.state;
     time.wallMs = onOwnClock(time.wallMs, clocksAheadMs, this.ports.partitionPorts.clock.wallMs());
     const hosted = hostPartition(recovery, this.start, this.ports);
-    recovery.state.local.nodeRefusal = this.growthRefusal;
+    recovery.state.local.growthRefusals = this.growthRefusals;
     this.ports.partitions.set(id, hosted);
     this.ports.post(recoveredOf(hosted, recovery), []);
   }

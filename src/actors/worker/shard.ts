@@ -156,8 +156,7 @@ export class Shard {
       fetch: (id, part, done) => partitionPorts.fetch(id, part, done),
       finished: (recovery, clocksAheadMs) => this.phases.finishRecovery(recovery, clocksAheadMs),
     });
-    const { intervalMs } = start.snapshots;
-    this.queryPorts = { quotas, intervalMs, partition: (id) => this.partition(id) };
+    this.queryPorts = { quotas, partition: (id) => this.partition(id) };
     this.scheduleSweep();
   }
 
@@ -302,8 +301,8 @@ export class Shard {
       case "cluster-version":
         this.phases.setClusterVersion(message.version);
         return;
-      case "growth-refusal":
-        this.phases.setGrowthRefusal(message.refusal);
+      case "growth-refusals":
+        this.phases.setGrowthRefusals(message.refusals);
         return;
       case "pause":
         this.phases.pause(this.partition(message.partition));

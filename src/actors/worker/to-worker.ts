@@ -5,7 +5,7 @@ import type { Control, SkipLost } from "../partition/control.ts";
 import type { StreamedMessage } from "../partition/intake/stream-intake.ts";
 import type { HttpResult } from "../partition/mail/http-mail.ts";
 import type { Query } from "../partition/query-protocol.ts";
-import type { QuotaRefusal } from "../partition/state/quota-use.ts";
+import type { GrowthRefusals } from "../partition/state/growth-refusals.ts";
 import type { Announcement } from "./announced-agents.ts";
 import type { AfterRestore } from "../message/old-work.ts";
 import type { ModuleMessage } from "./worker-modules.ts";
@@ -24,8 +24,8 @@ export type ToWorker =
   | { readonly kind: "after-restore"; readonly restore: AfterRestore }
   /** Asks the worker to unload idle actors, because the process is short of memory. */
   | { readonly kind: "relieve" }
-  /** Makes all partitions refuse growth, because the node is short of storage or memory. Undefined ends that. */
-  | { readonly kind: "growth-refusal"; readonly refusal: QuotaRefusal | undefined }
+  /** Replaces the refusals that all partitions apply because the node is short of storage or memory. */
+  | { readonly kind: "growth-refusals"; readonly refusals: GrowthRefusals }
   | RecoveryStep
   | OpenPartition
   /** Pauses a partition because the log is full. It writes the results of work in flight, but starts no new work. */

@@ -13,7 +13,6 @@ export interface NodeFacts extends Pick<NodeStatus, "startedAtMs"> {
   readonly turns: number;
   readonly peaks: ProcessPeaks;
   readonly memoryBytesMax: number;
-  /** Only the log, which `storage.sizeBytesMax` bounds. */
   readonly storage: Pick<NodeStatus["storage"], "bytes" | "bytesMax">;
 }
 
@@ -85,6 +84,6 @@ function diskFor(nodes: readonly NodeFacts[]): Recommendation {
     key: "storage.sizeBytesMax",
     value: isTight ? powerOfTwoFrom(2 * bytes) : current,
     current,
-    reason: `The log has ${bytesText(bytes)} now, ${verdict}.`,
+    reason: `The storage has ${bytesText(bytes)} now, ${verdict}.`,
   };
 }

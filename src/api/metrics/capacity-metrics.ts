@@ -4,24 +4,14 @@ import type { ReadMetric } from "./read-metric.ts";
 
 export const CAPACITY_METRICS: readonly ReadMetric<NodeStatus>[] = [
   {
-    name: "caxton_storage_bytes",
+    name: "caxton_storage_total_bytes",
     help: "Size of one copy of the log, the snapshots, the checkpoints, the code and the records.",
-    read: (s) => s.storage.bytes,
+    read: (s) => s.storage.totalBytes,
   },
   {
-    name: "caxton_storage_bytes_max",
-    help: "caxton_storage_bytes plus the free space of the disk, the NATS account or the stream of blobs. +Inf if the node knows none of them.",
-    read: (s) => (s.storage.bytesMax === 0 ? Infinity : s.storage.bytesMax),
-  },
-  {
-    name: "caxton_storage_log_bytes",
-    help: "The log's part of caxton_storage_bytes.",
-    read: (s) => s.storage.logBytes,
-  },
-  {
-    name: "caxton_storage_log_bytes_max",
-    help: "Space that the log may use: storage.sizeBytesMax, or less if the free space does not allow that much.",
-    read: (s) => s.storage.logBytesMax,
+    name: "caxton_storage_total_bytes_max",
+    help: "caxton_storage_total_bytes plus the free space of the disk, the NATS account or the stream of blobs. +Inf if the node knows none of them.",
+    read: (s) => (s.storage.totalBytesMax === 0 ? Infinity : s.storage.totalBytesMax),
   },
   {
     name: "caxton_storage_scarce",
@@ -40,7 +30,7 @@ export const CAPACITY_METRICS: readonly ReadMetric<NodeStatus>[] = [
   },
   {
     name: "caxton_growth_refused",
-    help: "1 while the node refuses new actors, sends and more data, because it is short of storage or memory.",
+    help: "1 while the node refuses clients' messages to new actors, because it is short of storage or memory.",
     read: (s) => Number(s.shortages?.refusesGrowth === true),
   },
 ];

@@ -51,8 +51,5 @@ export async function getAdvice(
 function factsOf({ peaks, startedAtMs, counts, limits, storage }: NodeStatus): NodeFacts[] {
   if (peaks === undefined) return [];
   const memoryBytesMax = limits["memoryBytesMax"]!;
-  const { logBytes: bytes = storage.bytes, logBytesMax: bytesMax = storage.bytesMax } = storage;
-  return [
-    { peaks, startedAtMs, turns: counts.turns, memoryBytesMax, storage: { bytes, bytesMax } },
-  ];
+  return [{ peaks, startedAtMs, turns: counts.turns, memoryBytesMax, storage }];
 }

@@ -217,11 +217,7 @@ export function encodeNodeStatus(status: KernelNodeStatus): NodeStatus {
     notReady: status.notReady.map(({ reason }) => reason),
     warnings: [...(status.warnings ?? [])],
     partitions: status.partitions.map((each) => ({ sleepingActors: 0, ...each })),
-    storage: {
-      logBytes: status.storage.bytes,
-      logBytesMax: status.storage.bytesMax,
-      ...status.storage,
-    },
+    storage: { totalBytes: 0, totalBytesMax: 0, ...status.storage },
     history: status.history && { ...status.history, sinceMs: status.history.sinceMs ?? 0 },
     paused: status.pause !== undefined,
     process: { ...status.process, cgroups: [...(status.process.cgroups ?? [])] },

@@ -110,7 +110,7 @@ const limitsSchema = z
       .optional()
       .meta({
         description:
-          "Memory of the whole process. Near this limit idle actors are unloaded, and growth is refused if that does not help; at the limit new messages are rejected with MEMORY_FULL.",
+          "Memory of the whole process. Near this limit idle actors are unloaded, and from 95 % on clients can't create actors; at the limit new messages are rejected with MEMORY_FULL.",
         defaultText: "three quarters of the memory of the machine or its control group",
       }),
     awakeActorBytesMax: z.int().min(0).max(Number.MAX_SAFE_INTEGER).optional().meta({
@@ -355,7 +355,7 @@ export const configSchema = z.strictObject({
         16 * MIB,
         Number.MAX_SAFE_INTEGER,
         10 * GIB,
-        "Disk space for the log. At the limit new messages are rejected. Snapshots, checkpoints and code need further space, which only the free space bounds.",
+        "Disk space for the log. At the limit new messages are rejected. Snapshots, checkpoints and code don't count: only the free space bounds them. If a NATS account requires a size for each stream, the stream of blobs gets this size too.",
       ),
       nats: natsSchema,
     })

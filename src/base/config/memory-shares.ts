@@ -80,11 +80,6 @@ export function indexCacheBytesMax(memoryBytesMax: number, workers: number): num
   return Math.floor(Math.min(INDEX_CACHE_BYTES, share));
 }
 
-/** Returns how many bytes the actors that can't sleep may hold while memory is scarce. It is the default of `limits.awakeActorBytesMax`. */
-export function sleeplessBytesMax(memoryBytesMax: number, workers: number): number {
-  return freeBytes(memoryBytesMax, workers) * AWAKE_ACTORS_SHARE;
-}
-
 function freeBytes(memoryBytesMax: number, workers: number): number {
   const own = PROCESS_BYTES + workers * WORKER_BYTES;
   return Math.max(memoryBytesMax / 4, memoryBytesMax - own);

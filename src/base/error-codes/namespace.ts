@@ -51,8 +51,8 @@ export const NAMESPACE_ERRORS = define({
     http: 429,
     retryable: false,
     effect: "never",
-    text: "The agent or its namespace stores as much as its quota allows, the partition as much as a checkpoint may have, or the node is short of storage or memory.",
-    hint: "Delete state with an ask, drop dead letters, reset actors, or raise the limit that the message names. 'caxton node status' shows a node's shortage. See docs/operate/quotas.md.",
+    text: "The agent or its namespace stores as much as its quota allows, or the partition as much as a checkpoint may have.",
+    hint: "Delete state with an ask, drop dead letters, reset actors, or raise spec.quota.storedBytesMax or snapshots.checkpointBytesMax. See docs/operate/quotas.md.",
   },
   CALLER_NOT_ALLOWED: {
     grpc: "PERMISSION_DENIED",

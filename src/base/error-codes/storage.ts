@@ -6,7 +6,7 @@ export const STORAGE_ERRORS = define({
     grpc: "RESOURCE_EXHAUSTED",
     http: 429,
     retryable: true,
-    text: "Storage is full, or too short for the message to be accepted.",
+    text: "Storage is full, so the node accepts no messages; or it is nearly full, so the node refuses growth.",
     hint: "Free space on the file system, or raise storage.sizeBytesMax: the message says which of them is full. Accepted messages are kept, and the node continues by itself.",
     startHint:
       "Free space on the file system, or raise storage.sizeBytesMax: the message says which of them is full. Then start again. Accepted messages are kept.",

@@ -144,7 +144,8 @@ export class NodeAdmin implements NodeOperations {
     const { config, storage, limits, rates, erasure, log, pool, health, growth } = this.ports;
     const partitions = await Promise.all(pool.owned.map((p) => this.partitionStatus(p)));
     const usage = storage.log.usage();
-    const { bytes = usage.bytes, logBytes = bytes, bytesFree = Infinity } = growth.space ?? {};
+    const bytesFree = await storage.bytesFree();
+    const space = growth.space ?? { bytes: usage.bytes, bytesFree };
     const notReady = this.notReadyReasons(partitions);
     const { pause } = this.ports.pause;
     const paused = pause && `paused until 'caxton backup resume': ${pause.reason}`;
@@ -169,10 +170,10 @@ export class NodeAdmin implements NodeOperations {
       storage: {
         engine: storage.engine,
         directory: config.storage.directory,
-        bytes,
-        bytesMax: bytesFree === Infinity ? 0 : bytes + bytesFree,
-        logBytes,
-        logBytesMax: Math.min(usage.bytesMax, logBytes + bytesFree),
+        bytes: usage.bytes,
+        bytesMax: Math.min(usage.bytesMax, usage.bytes + bytesFree),
+        totalBytes: space.bytes,
+        totalBytesMax: space.bytesFree === Infinity ? 0 : space.bytes + space.bytesFree,
         fsyncs: usage.fsyncs,
         commits: usage.commits,
         full: health.isStorageFull,

@@ -231,7 +231,7 @@ async function measure(
   for (const path of [recordsPath(directory), `${recordsPath(directory)}-wal`]) {
     bytes += (await ifPresent(files.sizeOf(path))) ?? 0;
   }
-  return { bytes, logBytes, bytesFree: await bytesFreeIn(directory), boundBy: "disk" };
+  return { bytes, bytesFree: await bytesFreeIn(directory), boundBy: "disk" };
 }
 
 function frameBytesMaxOf(segmentBytes: number): number {

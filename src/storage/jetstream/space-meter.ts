@@ -29,7 +29,7 @@ export class SpaceMeter {
   }
 
   async measure(): Promise<StorageSpace> {
-    const { blobStream, recordStream } = this.#subjects;
+    const { blobStream } = this.#subjects;
     const next = this.#streams.shift()!;
     this.#streams.push(next);
     const due = this.#streams.filter((stream) => stream === next || !this.#sizes.has(stream));
@@ -41,16 +41,14 @@ export class SpaceMeter {
     ]);
     const bounds: FreeSpace[] = [
       { boundBy: "disk", bytesFree: this.#api.link.space.bytesFree() },
-      { boundBy: "stream", bytesFree: bytesLeft(config.max_bytes, state.bytes) },
+      { boundBy: "stream", bytesFree: bytesFreeOf(config.max_bytes, state.bytes) },
       {
         boundBy: "account",
         bytesFree: account ? bytesFreeIn(account, config.num_replicas) : Infinity,
       },
     ];
-    const bytes = sum([...this.#sizes.values()]);
     return {
-      bytes: bytes + state.bytes,
-      logBytes: bytes - this.#sizes.get(recordStream)!,
+      bytes: sum([...this.#sizes.values()]) + state.bytes,
       ...bounds.reduce((least, each) => (each.bytesFree < least.bytesFree ? each : least)),
     };
   }
@@ -63,11 +61,11 @@ export class SpaceMeter {
 /** An account's usage includes all replicas. Its limit does too, unless it has a limit for each number of replicas (a tier). */
 export function bytesFreeIn(account: AccountInfo, replicas: number): number {
   const tier = account.tiers?.[`R${replicas}`];
-  if (tier !== undefined) return bytesLeft(tier.limits.max_storage, tier.storage / replicas);
-  return bytesLeft(account.limits.max_storage / replicas, account.storage / replicas);
+  if (tier !== undefined) return bytesFreeOf(tier.limits.max_storage, tier.storage / replicas);
+  return bytesFreeOf(account.limits.max_storage / replicas, account.storage / replicas);
 }
 
 /** JetStream reports a negative limit if there is none. */
-function bytesLeft(bytesMax: number, bytes: number): number {
+function bytesFreeOf(bytesMax: number, bytes: number): number {
   return bytesMax < 0 ? Infinity : Math.max(0, Math.floor(bytesMax - bytes));
 }

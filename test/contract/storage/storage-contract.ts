@@ -409,7 +409,7 @@ function blobsContract(current: () => Storage, reopen: () => Promise<Storage>): 
       expect
         .poll(async () => {
           const space = await storage.space();
-          return Math.round((space.bytes - space.logBytes) / contentBytes);
+          return Math.round((space.bytes - storage.log.usage().bytes) / contentBytes);
         })
         .toBe(contents);
     const { blobs } = current();

@@ -94,7 +94,7 @@ describe.each(["embedded", "jetstream"])("%s", (engine) => {
       return (await storageStatus()).notReady.join();
     };
     await expect.poll(notReady).toContain("STORAGE_FULL");
-    expect((await storageStatus()).storage!.logBytes).toBeLessThanOrEqual(SIZE_BYTES_MAX);
+    expect((await storageStatus()).storage!.bytes).toBeLessThanOrEqual(SIZE_BYTES_MAX);
     // Messages that were accepted are still handled and logged, so queries are answered.
     expect(Number((await total()).split(" ")[0])).toBeGreaterThan(20);
   });

@@ -6,7 +6,7 @@ import { EXIT } from "../../../src/base/exit-codes.ts";
 import type { NatsServer, NatsServerOptions } from "../../support/nats-servers.ts";
 import { runServerToItsEnd } from "../../support/server.ts";
 import { refusal } from "../../support/wire.ts";
-import { ADDER, expectStorageFull, expectSum, keepAdding } from "./adding.ts";
+import { ADDER, expectSum, keepAdding } from "./adding.ts";
 import { deploy, startNats, startNode } from "./node-process.ts";
 
 const SOON = { timeout: 30_000, interval: 50 };
@@ -49,10 +49,9 @@ test("storage that the account no longer has is refused, and taken again when it
   const nats = await startNats(account(`max_file: ${RESERVED + 16 * MIB}`));
   const node = await startNode(nats.url, { sets: [USER], env: ENV });
   await deploy(node, "adder");
-  await expectSum(node.wire, 0);
   const adding = keepAdding(node.wire);
   relimit(nats, "max_file: 1000");
-  await expectStorageFull(node);
+  await expect.poll(() => node.readyz(), SOON).toContain("STORAGE_FULL");
   const refused = await refusal(node.wire.askText(ADDER, "0"));
   expect(refused.detail).toMatchObject({ code: "STORAGE_FULL", retryable: true });
   relimit(nats, `max_file: ${RESERVED + 16 * MIB}`);

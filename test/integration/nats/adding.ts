@@ -2,7 +2,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { expect, onTestFinished } from "vitest";
 import { bytes, type Wire, WireError } from "../../support/wire.ts";
-import type { NodeProcess } from "./node-process.ts";
 
 export const ADDER = "default/adder/nats";
 const RETRY_MS = 50;
@@ -36,15 +35,6 @@ export function keepAdding(wire: Wire, key = "nats") {
     return adding;
   };
   return { codes, stop };
-}
-
-/** Waits until the node is not ready. It learns that from a failed write, so this asks too: the node may refuse sends before they are written. */
-export async function expectStorageFull(node: NodeProcess): Promise<void> {
-  const readiness = (): Promise<string> => {
-    void sum(node.wire).catch(() => undefined);
-    return node.readyz();
-  };
-  await expect.poll(readiness, SOON).toContain("STORAGE_FULL");
 }
 
 /** Returns the sum that the agent has stored. */

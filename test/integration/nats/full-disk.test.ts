@@ -3,7 +3,7 @@ import { connect as connectPlain, headers, type NatsConnection } from "@nats-io/
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { reservePort } from "../../support/ports.ts";
 import { refusal } from "../../support/wire.ts";
-import { ADDER, expectStorageFull, expectSum, keepAdding } from "./adding.ts";
+import { ADDER, expectSum, keepAdding } from "./adding.ts";
 import { deploy, startNode } from "./node-process.ts";
 import { smallDisk } from "./small-disk.ts";
 import { removeFolders } from "./support.ts";
@@ -38,10 +38,9 @@ test("a node with a nats-server of its own refuses before anything fails, and go
     reconnectTimeWait: 100,
   });
   onTestFinished(() => client.close());
-  await expectSum(node.wire, 0);
   const adding = keepAdding(node.wire);
   disk.fill(32);
-  await expectStorageFull(node);
+  await expect.poll(() => node.readyz(), SOON).toContain("STORAGE_FULL");
   expect(node.said()).toContain("stopped storing: the disk is full");
   const refused = await refusal(node.wire.askText(ADDER, "0"));
   expect(refused.detail).toMatchObject({ code: "STORAGE_FULL", retryable: true });

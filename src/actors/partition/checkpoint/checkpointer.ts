@@ -131,16 +131,15 @@ export class Checkpointer {
     this.frameBefore = recovered.hasChanges ? -1 : 0;
     this.limitSize(recovered.checkpointBytes);
     // Requests a new checkpoint if the last one was too large: later entries may have deleted data, and refused messages would never trigger one.
-    this.isRequested = state.local.sizeRefusal !== undefined;
+    this.isRequested = state.local.checkpointRefusal !== undefined;
   }
 
   /** Makes the partition refuse more data while its newest checkpoint is at the size limit, because backups can't hold a checkpoint of 4 GiB. */
   private limitSize(bytes: number): void {
     const { state, config } = this;
-    state.counters.checkpointBytes = bytes;
     const reason = `The checkpoint of partition ${state.id} has ${bytes} bytes, and snapshots.checkpointBytesMax is ${config.checkpointBytesMax}.`;
     const isFull = bytes >= config.checkpointBytesMax;
-    state.local.sizeRefusal = isFull ? { code: "STORAGE_QUOTA_EXCEEDED", reason } : undefined;
+    state.local.checkpointRefusal = isFull ? { code: "STORAGE_QUOTA_EXCEEDED", reason } : undefined;
   }
 
   /** Hashes of the blobs that must be kept: the newest checkpoint and all durable blobs of actor images. */

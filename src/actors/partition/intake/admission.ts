@@ -7,6 +7,7 @@ import { damageAt, receiverAt } from "../mail/over-quota.ts";
 import type { AgentShare } from "../state/agent-share.ts";
 import { unavailabilityOf } from "../state/availability.ts";
 import { type ClientMessage, UNKNOWN_DIGEST } from "../state/client-message.ts";
+import { shortageRefusal } from "../state/growth-refusals.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import { newActorRefusal, sendRefusal } from "../state/quota-use.ts";
 import { CANCELLED_DEADLINE_MS } from "../state/unhandled-events.ts";
@@ -17,7 +18,7 @@ export interface Refusal {
   readonly code: ErrorCode;
   readonly reason: string;
   /** See `QuotaRefusal`. */
-  readonly isBacklog?: boolean;
+  readonly endsWithBacklog?: boolean;
 }
 
 /**
@@ -89,7 +90,7 @@ export function refusalOf(
   const overQuota =
     (actor ? undefined : newActorRefusal(share, state)) ??
     (mayGrow ? sendRefusal(share, state) : undefined);
-  if (overQuota !== undefined) return { ...overQuota, code: overQuota.retryCode ?? overQuota.code };
+  if (overQuota !== undefined) return overQuota;
   if (actor !== undefined && actor.inbox.length >= limits.mailboxMessagesMax) {
     const count = String(actor.inbox.length);
     const address = plainAddress(actor.address);
@@ -104,6 +105,12 @@ export function refusalOf(
     }
     return { code: "QUOTA_EXHAUSTED", reason: `${share.name} holds ${max} unhandled bytes here.` };
   }
+  const shortage = shortageRefusal(state.local.growthRefusals, {
+    createsActor: actor === undefined,
+    isDurable: !share.isEphemeral,
+    isSend: mayGrow,
+  });
+  if (shortage !== undefined) return shortage;
   if (isRemembered && !hasSpaceForId(state, share, processor.clock.servedMs())) {
     const reason = `${state.clients.size} client message ids are remembered, with their replies.`;
     return { code: "DEDUP_WINDOW_FULL", reason };

@@ -145,7 +145,10 @@ export class StreamIntake {
       if (!isStuckReceiver(this.stalls.check(receiver, limits))) continue;
       for (let next = lane.peek(); next !== undefined && next.n <= upTo; next = lane.peek()) {
         const refusal = refusalOf(this.processor, next.envelope!, next.chosenId);
-        if (refusal === undefined || !(refusal.isBacklog === true || isMailboxCode(refusal.code)))
+        if (
+          refusal === undefined ||
+          !(refusal.endsWithBacklog === true || isMailboxCode(refusal.code))
+        )
           break;
         this.endWait(lane);
         this.ports.refused(next.n, refusal);
@@ -309,7 +312,7 @@ export class StreamIntake {
   }
 
   private refuse(n: number, refusal: Refusal): Outcome {
-    if (ERRORS[refusal.code].retryable || refusal.isBacklog === true) return "waits";
+    if (ERRORS[refusal.code].retryable || refusal.endsWithBacklog === true) return "waits";
     if (!this.noteWaiting(n)) return "no space";
     this.ports.refused(n, refusal);
     return "taken";

@@ -213,7 +213,7 @@ const WHY = {
   REENTRANT_ASK: "the ask came back to an actor whose handler is open in the same chain",
   ACTOR_QUOTA_EXCEEDED: "the quota actorsMax of the agent or its namespace allows no further actor",
   STORAGE_QUOTA_EXCEEDED:
-    "the quota storedBytesMax, the size of the partition, or a shortage of storage or memory on its node allows no further actor",
+    "the quota storedBytesMax of the agent or its namespace allows no further actor",
   ACTOR_UNREADABLE: "the record of the sleeping actor is missing or damaged",
   AGENT_SUSPENDED: "the agent is suspended",
   ACTOR_QUARANTINED: "the actor is quarantined",

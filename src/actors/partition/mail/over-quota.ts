@@ -17,8 +17,7 @@ import type { QuotaRefusal } from "../state/quota-use.ts";
 /** Returns the flags that record a refusal in the message's log entry or effect, or 0 if the message is not refused. */
 export function refusalFlags(state: PartitionState, bytes: Buffer, offset: number): number {
   if (damageAt(state, bytes, offset) !== undefined) return ACCEPTED_UNREADABLE;
-  const { limitsNewActors, sizeRefusal, nodeRefusal } = state.local;
-  const isLimited = limitsNewActors || (sizeRefusal ?? nodeRefusal) !== undefined;
+  const isLimited = state.local.limitsNewActors || state.local.checkpointRefusal !== undefined;
   if (!isLimited || !supports(state.clusterVersion, "quotas")) return 0;
   const { actor, share } = receiverAt(state, bytes, offset);
   const refusal = actor === undefined ? share && newActorRefusal(share, state) : undefined;

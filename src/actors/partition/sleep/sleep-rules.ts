@@ -38,22 +38,17 @@ export function totalsOf({ inbox, handlers, image, stateBytes }: Actor): Sleeper
 
 /** Whether the actor has nothing to do, and nothing that only memory holds. Its memory must be in a durable snapshot. */
 export function maySleep(host: PartitionProcessor, actor: Actor, intervalMs: number): boolean {
-  if (!isStored(actor) || (actor.restorePoint && !isStored(actor.restorePoint.saved))) return false;
-  if (host.rehearsals.isRunning || host.upgrades.isDue(actor)) return false;
-  return !isOccupied(actor) && mayRest(host, actor, intervalMs);
-}
-
-/** Whether the actor may sleep once its work is done and its snapshot is stored. */
-export function mayRest(host: PartitionProcessor, actor: Actor, intervalMs: number): boolean {
-  const { state, clock, oldWork, replacements } = host;
+  const { state, clock, oldWork, replacements, rehearsals, upgrades } = host;
   const { agent, address } = actor;
-  if (agent.isEphemeral || agent.keepsAwake) return false;
+  if (!isStored(actor) || (actor.restorePoint && !isStored(actor.restorePoint.saved))) return false;
+  if (agent.isEphemeral || agent.keepsAwake || isOccupied(actor)) return false;
   // These are listed or changed without a message to the actor.
   if (actor.restartsTotal > 0 || state.socketKeys.has(actor) || hasScheduledRun(actor))
     return false;
   if (state.deadLetters.hasTimersOf(address) || pendingRestore(actor) !== undefined) return false;
-  if (oldWork.keepsAwake(actor) || replacements.isPrepared(actor)) return false;
-  if (awaitsUpgrade(actor, agent, clock.servedMs())) return false;
+  if (oldWork.keepsAwake(actor) || replacements.isPrepared(actor) || rehearsals.isRunning)
+    return false;
+  if (awaitsUpgrade(actor, agent, clock.servedMs()) || upgrades.isDue(actor)) return false;
   // The timers of a suspended agent's sleepers wait until it is resumed.
   if (agent.suspended !== undefined) return true;
   return dueMsOf(host, actor) > clock.elapsedMs() + Math.min(2 * intervalMs, NEAR_MS_MAX);

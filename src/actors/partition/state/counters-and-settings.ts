@@ -2,6 +2,7 @@
 import type { AgentRevision } from "../../agent/agent-revision.ts";
 import type { PendingAsk } from "./actor.ts";
 import type { ClientOutcome } from "./client-ids.ts";
+import type { GrowthRefusals } from "./growth-refusals.ts";
 import type { QuotaRefusal } from "./quota-use.ts";
 
 /** Estimated memory of an actor without its data, and of each of its timers, asks, messages and values without their bytes. */
@@ -19,8 +20,6 @@ export class PartitionCounters {
   longestReplay = 0;
   /** Estimated memory that actors, values, timers and messages have added. Actors that leave are not subtracted, so only its growth has a meaning. */
   grownBytes = 0;
-  /** Size of the newest checkpoint. */
-  checkpointBytes = 0;
 }
 
 /** The part of ../sleep/waker.ts that the state uses. */
@@ -36,9 +35,9 @@ export class LocalSettings {
   /** Whether a quota may refuse new actors. Only the owner sets it. */
   limitsNewActors = false;
   /** Set by the owner while the newest checkpoint is at the size limit `snapshots.checkpointBytesMax`. */
-  sizeRefusal: QuotaRefusal | undefined = undefined;
+  checkpointRefusal: QuotaRefusal | undefined = undefined;
   /** Set by the owner while its node is short of storage or memory. */
-  nodeRefusal: QuotaRefusal | undefined = undefined;
+  growthRefusals: GrowthRefusals = {};
   /** Set by the owner, which must have looked up each address that has no actor in memory. A recovery trusts the `wake` entries instead. */
   lookUps: LookUps | undefined = undefined;
   /** False in copies that only read history. Deduplication ids affect no other state, and are slow to rebuild. */

@@ -9,16 +9,12 @@ export interface QuotaRefusal {
   readonly code: QuotaCode;
   readonly reason: string;
   /** Whether the quota has space again when the mailboxes are empty. */
-  readonly isBacklog?: boolean;
-  /** Set for a shortage of the node. A message that is not accepted gets this code, so that its client retries, or so that it waits in NATS. */
-  readonly retryCode?: "STORAGE_FULL" | "MEMORY_FULL";
-  /** Whether WebAssembly memory may not grow either, because snapshots lack space. */
-  readonly limitsSnapshots?: boolean;
+  readonly endsWithBacklog?: boolean;
 }
 
-/** The part of a partition's state that says whether its checkpoint has reached the size limit, or its node is short of space. If so, no durable agent may add to it. */
+/** The part of a partition's state that says whether its checkpoint has reached the size limit. If so, no durable agent may add to it. */
 export interface PartitionSize {
-  readonly local: Readonly<Record<"sizeRefusal" | "nodeRefusal", QuotaRefusal | undefined>>;
+  readonly local: { readonly checkpointRefusal: QuotaRefusal | undefined };
 }
 
 export function isQuotaCode(code: string): code is QuotaCode {
@@ -83,13 +79,15 @@ export function growthRefusal(
   agent: AgentShare,
   partition: PartitionSize,
 ): QuotaRefusal | undefined {
-  return dataRefusal(agent) ?? sizeRefusal(agent, partition);
+  return dataRefusal(agent) ?? checkpointRefusal(agent, partition);
 }
 
 /** Returns a refusal if the agent may add nothing to the checkpoints of the partition. */
-export function sizeRefusal(agent: AgentShare, partition: PartitionSize): QuotaRefusal | undefined {
-  if (agent.isEphemeral) return undefined;
-  return partition.local.nodeRefusal ?? partition.local.sizeRefusal;
+export function checkpointRefusal(
+  agent: AgentShare,
+  partition: PartitionSize,
+): QuotaRefusal | undefined {
+  return agent.isEphemeral ? undefined : partition.local.checkpointRefusal;
 }
 
 /** Returns a refusal if images and key-value state fill a quota of the agent. */
@@ -101,9 +99,9 @@ export function dataRefusal(agent: AgentShare): QuotaRefusal | undefined {
 /** Returns a refusal if there is no storage space for a client's send to the agent. Such a message would be stored until it is handled. */
 export function sendRefusal(agent: AgentShare, partition: PartitionSize): QuotaRefusal | undefined {
   const meter = fullMeterOf(agent);
-  if (meter === undefined) return sizeRefusal(agent, partition);
+  if (meter === undefined) return checkpointRefusal(agent, partition);
   const refusal = storageRefusal(agent, meter);
-  return refusal && { ...refusal, isBacklog: backlogIn(meter) !== undefined };
+  return refusal && { ...refusal, endsWithBacklog: backlogIn(meter) !== undefined };
 }
 
 /** Returns the bytes in mailboxes and open handlers, if the storage quota is full only because of these bytes. */

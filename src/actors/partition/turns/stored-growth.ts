@@ -1,7 +1,7 @@
 /**
  * Fails the turns that make an actor larger while images and key-value state fill the quota `storedBytesMax`, or while the
- * partition's checkpoint has reached `snapshots.checkpointBytesMax` or its node is short of space. Turns that only read or delete still succeed, so that the agent can get
- * back under the limit. A failed turn is never replayed, so recovery depends on none of these limits.
+ * partition's checkpoint has reached `snapshots.checkpointBytesMax`. Turns that only read or delete still succeed, so that the agent can get
+ * back under the limit. A failed turn is never replayed, so recovery depends on neither limit.
  */
 import { uint16At, uint32At } from "../../../base/bytes.ts";
 import {
@@ -14,9 +14,21 @@ import {
   EFFECT_TIMER_AT_ID,
   EFFECT_TIMER_SET,
 } from "../../message/effects.ts";
-import { FLAG_CANCEL, FLAG_CLIENT, FLAG_WANTS_REPLY } from "../../message/envelope-codes.ts";
+import {
+  FLAG_CANCEL,
+  FLAG_CLIENT,
+  FLAG_TIMER,
+  FLAG_WANTS_REPLY,
+} from "../../message/envelope-codes.ts";
+import { AT_CORRELATION, envelopeParts } from "../../message/envelope.ts";
 import type { Actor } from "../state/actor.ts";
-import { dataRefusal, growthRefusal, type PartitionSize, sizeRefusal } from "../state/quota-use.ts";
+import type { PendingMessage } from "../state/pending-message.ts";
+import {
+  dataRefusal,
+  growthRefusal,
+  type PartitionSize,
+  checkpointRefusal,
+} from "../state/quota-use.ts";
 import { TURN_FAILED, type TurnBatch, type TurnExecutor } from "./turn-batch.ts";
 
 export class StoredGrowth {
@@ -54,12 +66,13 @@ export class StoredGrowth {
       batch.ringFrom[i]!,
       batch.ringTo[i]!,
     );
-    // Memory does not count against the checkpoint's size, nor timers against the quota. A shortage of storage limits everything.
+    // Memory counts only against the quota, and timers only against the checkpoint's size. Key-value state counts against both.
     const hasMoreData = state > 0 || (actor.live?.memoryBytes ?? 0) > memoryBytes;
-    const ofSize = sizeRefusal(actor.agent, this.partition);
     const refusal =
       (hasMoreData ? dataRefusal(actor.agent) : undefined) ??
-      (state + timers > 0 || (hasMoreData && ofSize?.limitsSnapshots) ? ofSize : undefined);
+      (state + timers > firedBytesOf(actor, batch.messages[i]!)
+        ? checkpointRefusal(actor.agent, this.partition)
+        : undefined);
     if (refusal === undefined) return;
     // The memory was already replaced by the other thread's result and can't be rolled back, so it is dropped.
     if (batch.long[i] !== undefined) this.executor.drop(actor);
@@ -73,6 +86,14 @@ function isExempt(batch: TurnBatch, i: number): boolean {
   const { flags } = batch.handlers[i] ?? message;
   const isSendOfClient = (flags & (FLAG_CLIENT | FLAG_WANTS_REPLY)) === FLAG_CLIENT;
   return isSendOfClient || (message.flags & FLAG_CANCEL) !== 0;
+}
+
+/** Returns the size of the payload that a one-shot timer has freed by firing. Setting that timer again is no growth. */
+function firedBytesOf({ timers }: Actor, { flags, bytes, offset }: PendingMessage): number {
+  if ((flags & FLAG_TIMER) === 0 || timers.has(bytes.readBigUInt64LE(offset + AT_CORRELATION)))
+    return 0;
+  const { content, end } = envelopeParts(bytes, offset);
+  return end - content;
 }
 
 /** Returns how many bytes the effects would add to the actor's key-value state, and how many to the payloads of its timers. */

@@ -8,8 +8,9 @@
  *     ample ── 90 % ──> scarce ── 100 % ──> full
  *     ample <── 85 % ── scarce <── 95 % ─── full
  *
- * While memory is scarce, workers unload idle actors. If it stays scarce, the node warns, and growth-guard.ts may refuse growth. While
- * memory is full, the node refuses all new messages. That also ends after some time below 100 %, because memory may never fall to 95 %.
+ * While memory is scarce, workers unload idle actors. If it stays scarce, the node warns. From 95 % on it is nearly full, and
+ * growth-guard.ts refuses new actors. While memory is full, the node refuses all new messages. That also ends after some time below 100 %,
+ * because memory may never fall to 95 %.
  */
 import type { Logger } from "../../../base/log/log.ts";
 import { MIB } from "../../../base/quantities/units.ts";
@@ -27,7 +28,7 @@ const RELIEF_MS = 1000;
 const RELIEVED_MS = 3 * RELIEF_MS;
 const SCARCE_FROM = 0.9;
 const SCARCE_TO = 0.85;
-const FULL_TO = 0.95;
+const NEARLY_FULL = 0.95;
 /** A garbage collection is forced when the buffers dropped since the last one exceed this share of `bytesMax`, unless memory use is low (see below). */
 const GARBAGE_SHARE = 0.06;
 /** While memory use is below this share of `bytesMax`, no collection is forced, because V8's own collections can partly run on other threads. */
@@ -44,6 +45,8 @@ export interface MemoryPorts {
   collectGarbage(): void;
   /** Returns the memory that all threads have freed to the system. */
   trim(): void;
+  /** Called when `isNearlyFull` has changed. */
+  changed(): void;
 }
 
 export class MemoryWatch {
@@ -65,13 +68,13 @@ export class MemoryWatch {
     return this.state === "full";
   }
 
-  /** Whether memory is still scarce or full although idle actors were unloaded. */
-  get staysScarce(): boolean {
-    return this.sinceAmple > RELIEVED_MS;
+  get isNearlyFull(): boolean {
+    return this.usedBytes >= this.ports.bytesMax * NEARLY_FULL;
   }
 
+  /** Set while memory is full, or is still scarce although idle actors were unloaded. */
   get warning(): string | undefined {
-    if (!this.isFull && !this.staysScarce) return undefined;
+    if (!this.isFull && this.sinceAmple <= RELIEVED_MS) return undefined;
     const [used, max] = [this.usedBytes, this.ports.bytesMax].map((n) => Math.round(n / MIB));
     const state = this.isFull ? "full, so new messages are refused" : "scarce";
     return `memory is ${state}: the node uses ${used!} MiB, and limits.memoryBytesMax is ${max!} MiB`;
@@ -92,7 +95,9 @@ export class MemoryWatch {
     if (this.sinceRelief === 0) this.ports.trim();
     const usedBytes = this.ports.usedBytes();
     const before = this.state;
+    const wasNearlyFull = this.isNearlyFull;
     this.usedBytes = usedBytes;
+    if (this.isNearlyFull !== wasNearlyFull) this.ports.changed();
     this.sinceLimit = usedBytes >= bytesMax ? 0 : this.sinceLimit + CHECK_MS;
     const isRelieved = before === "full" && this.sinceLimit > RELIEVED_MS;
     this.state = nextState(isRelieved ? "scarce" : before, usedBytes / bytesMax);
@@ -117,7 +122,7 @@ export class MemoryWatch {
 }
 
 function nextState(state: State, share: number): State {
-  if (share >= 1 || (state === "full" && share >= FULL_TO)) return "full";
+  if (share >= 1 || (state === "full" && share >= NEARLY_FULL)) return "full";
   if (share >= SCARCE_FROM || (state !== "ample" && share >= SCARCE_TO)) return "scarce";
   return "ample";
 }

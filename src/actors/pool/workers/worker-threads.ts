@@ -67,7 +67,7 @@ interface ThreadEvents {
 /** Messages that set a value in a worker. The newest one of each kind is kept for threads that start later. */
 type Setting = Extract<
   ToWorker,
-  { kind: "observe" | "cluster-version" | "after-restore" | "growth-refusal" }
+  { kind: "observe" | "cluster-version" | "after-restore" | "growth-refusals" }
 >;
 
 export class WorkerThreads {

@@ -7,6 +7,7 @@
  */
 import { closeSync, openSync, readSync, writeFileSync } from "node:fs";
 import { invariant } from "../../../base/assert.ts";
+import { ffi, openLibc } from "../../../base/libc.ts";
 
 const READ_WRITE = 0x3;
 const MAP_PRIVATE_FIXED_NORESERVE = 0x2 | 0x10 | 0x4000;
@@ -49,15 +50,10 @@ interface Libc {
   madvise(at: bigint, bytes: bigint, advice: number): number;
 }
 
-interface Ffi {
-  dlopen(library: null, signatures: typeof SIGNATURES): { functions: Libc };
-  getRawPointer(buffer: ArrayBufferLike): bigint;
-}
-
 /** Each method throws if the system refuses the call. Addresses and sizes are multiples of the system's page size. */
 export class SystemCalls {
-  readonly #ffi = process.getBuiltinModule("node:ffi") as unknown as Ffi;
-  readonly #libc = this.#ffi.dlopen(null, SIGNATURES).functions;
+  readonly #ffi = ffi();
+  readonly #libc = openLibc(SIGNATURES) as Libc;
   readonly #pageBytes = this.#libc.getpagesize();
   readonly #pagemap = openSync("/proc/self/pagemap", "r");
   readonly #usage = new Int32Array(new ArrayBuffer(4 * USAGE_WORDS));

@@ -3,7 +3,7 @@
  * Invariant: `archived` with all of `pending` applied equals the records at the last `look`, apart from changes that `policyOf` holds back.
  */
 import { coalesce } from "../../../base/coalesce.ts";
-import { policyOf, type Storage, type StoredRecord } from "../../../storage/index.ts";
+import { policyOf, RecordChanges, type Storage } from "../../../storage/index.ts";
 import type { StreamsWatch } from "./streams-watch.ts";
 
 /** Size above which the pending changes are merged into one, which loses their exact times. */
@@ -24,25 +24,21 @@ export class RecordWatch {
   lookedAtMs = 0;
   /** Copies the messages waiting in NATS streams, which are archived along with the records. Undefined with embedded storage. */
   readonly streams: StreamsWatch | undefined;
-  readonly #records: Storage["records"];
+  readonly #changes: RecordChanges;
   readonly #nowMs: () => number;
   readonly #revisions = new Map<string, number>();
-  /** Keys that were written since the last `look`. Undefined if the engine does not report them. */
-  readonly #written: Set<string> | undefined;
-  readonly #endWatch: (() => void) | undefined;
   #pendingBytes = 0;
 
   constructor(records: Storage["records"], nowMs: () => number, streams?: StreamsWatch) {
     this.streams = streams;
-    this.#records = records;
     this.#nowMs = nowMs;
-    this.#endWatch = records.watch?.((key) => this.#written!.add(key));
-    this.#written = this.#endWatch && new Set();
+    this.#changes = new RecordChanges(records, "");
+    this.#changes.watch();
   }
 
   readonly look = coalesce(async () => {
     const [afterMs, atMs] = [this.lookedAtMs, Math.floor(this.#nowMs())];
-    const changed = [...(await this.#candidates())].filter(
+    const changed = [...(await this.#changes.take(this.#revisions.keys()))].filter(
       ([key, record]) =>
         record?.revision !== this.#revisions.get(key) && policyOf(key).archived !== "never",
     );
@@ -50,7 +46,7 @@ export class RecordWatch {
     const isQuiet =
       afterMs > 0 && changed.every(([key]) => policyOf(key).archived === "with others");
     for (const [key, record] of changed) {
-      if (isQuiet) this.#written?.add(key);
+      if (isQuiet) this.#changes.putBack(key);
       else if (record === undefined) this.#revisions.delete(key);
       else this.#revisions.set(key, record.revision);
     }
@@ -69,7 +65,7 @@ export class RecordWatch {
   }
 
   close(): void {
-    this.#endWatch?.();
+    this.#changes.close();
     this.streams?.close();
   }
 
@@ -90,26 +86,5 @@ export class RecordWatch {
     const values = new Map(this.pending.flatMap((each) => [...each.values]));
     this.pending = [{ afterMs: this.pending[0]!.afterMs, values }];
     this.#pendingBytes = 0;
-  }
-
-  /** Returns the records that may have changed since the last `look`. The value is undefined for a deleted record. */
-  async #candidates(): Promise<Map<string, StoredRecord | undefined>> {
-    const found = new Map<string, StoredRecord | undefined>();
-    const written = this.#written;
-    if (written === undefined || this.lookedAtMs === 0) {
-      for (const key of this.#revisions.keys()) found.set(key, undefined);
-      for (const record of await this.#records.list("")) found.set(record.key, record);
-      return found;
-    }
-    // Clears the set before reading. Clearing it afterwards would lose a key that is written again just after it was read.
-    const keys = [...written];
-    written.clear();
-    try {
-      for (const key of keys) found.set(key, await this.#records.get(key));
-      return found;
-    } catch (error) {
-      for (const key of keys) written.add(key);
-      throw error;
-    }
   }
 }

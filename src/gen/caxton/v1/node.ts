@@ -145,9 +145,9 @@ export interface PartitionStatus {
 export interface StorageStatus {
   engine: string;
   directory: string;
-  /** Size of one copy of the log, the snapshots, the checkpoints, the code and the records. */
+  /** Size of the log. */
   bytes: number;
-  /** bytes plus the free space. 0 if the node can't see the free space of its NATS servers. */
+  /** Space that the log may use: storage.sizeBytesMax, or less if the disk has less. */
   bytesMax: number;
   fsyncs: number;
   commits: number;
@@ -158,10 +158,10 @@ export interface StorageStatus {
   durability: string;
   /** False if the node can't check that the storage servers are configured that way. */
   durabilityVerified: boolean;
-  /** The log's part of bytes. */
-  logBytes: number;
-  /** The setting storage.sizeBytesMax, or log_bytes plus the free space if that is less. */
-  logBytesMax: number;
+  /** Size of one copy of the log, the snapshots, the checkpoints, the code and the records. 0 for a node of an earlier release. */
+  totalBytes: number;
+  /** total_bytes plus the free space. 0 if the node can't see the free space of its NATS servers. */
+  totalBytesMax: number;
 }
 
 export interface GetConfigRequest {
@@ -1429,8 +1429,8 @@ function createBaseStorageStatus(): StorageStatus {
     cleanStart: false,
     durability: "",
     durabilityVerified: false,
-    logBytes: 0,
-    logBytesMax: 0,
+    totalBytes: 0,
+    totalBytesMax: 0,
   };
 }
 
@@ -1466,11 +1466,11 @@ export const StorageStatus: MessageFns<StorageStatus> = {
     if (message.durabilityVerified !== false) {
       writer.uint32(80).bool(message.durabilityVerified);
     }
-    if (message.logBytes !== 0) {
-      writer.uint32(88).int64(message.logBytes);
+    if (message.totalBytes !== 0) {
+      writer.uint32(88).int64(message.totalBytes);
     }
-    if (message.logBytesMax !== 0) {
-      writer.uint32(96).int64(message.logBytesMax);
+    if (message.totalBytesMax !== 0) {
+      writer.uint32(96).int64(message.totalBytesMax);
     }
     return writer;
   },
@@ -1573,7 +1573,7 @@ export const StorageStatus: MessageFns<StorageStatus> = {
               break;
             }
 
-            message.logBytes = longToNumber(reader.int64());
+            message.totalBytes = longToNumber(reader.int64());
             continue;
           }
           case 12: {
@@ -1581,7 +1581,7 @@ export const StorageStatus: MessageFns<StorageStatus> = {
               break;
             }
 
-            message.logBytesMax = longToNumber(reader.int64());
+            message.totalBytesMax = longToNumber(reader.int64());
             continue;
           }
         }
@@ -1611,8 +1611,8 @@ export const StorageStatus: MessageFns<StorageStatus> = {
     message.cleanStart = object.cleanStart ?? false;
     message.durability = object.durability ?? "";
     message.durabilityVerified = object.durabilityVerified ?? false;
-    message.logBytes = object.logBytes ?? 0;
-    message.logBytesMax = object.logBytesMax ?? 0;
+    message.totalBytes = object.totalBytes ?? 0;
+    message.totalBytesMax = object.totalBytesMax ?? 0;
     return message;
   },
 };

@@ -23,6 +23,7 @@ async function opened(
     Array.from({ length: 100 }, (_, i) => tombstoneIdOf(`default/a/${i}`)),
     tombstone,
   );
+  store.changes.watch();
   await store.read();
   return { store, other };
 }
@@ -36,9 +37,17 @@ test("reads only the record that a deletion has changed", async () => {
   expect(reads).toEqual(["list", "get"]);
 });
 
+test("still finds a deletion after its watch has ended", async () => {
+  const { store, other } = await opened(() => undefined);
+  store.changes.close();
+  await other.change([ID], tombstone);
+  expect((await store.read()).tombstones.has(ID)).toBe(true);
+});
+
 test("finds a deletion although the first read after it has failed", async () => {
+  let gets = 0;
   const { store, other } = await opened((method) => {
-    if (method === "get") throw new Error("broken");
+    if (method === "get" && gets++ === 0) throw new Error("broken");
   });
   await other.change([ID], tombstone);
   await expect(store.read()).rejects.toThrow("broken");

@@ -1,87 +1,84 @@
-/** A partition refuses growth while its node is short of storage or memory, and reports the sizes from which the node decides that. */
+/** While its node is short of storage or memory, a partition refuses clients' growth at the intake, and does all accepted work. */
 import { expect, test } from "vitest";
-import type { Footprint } from "../../../../src/actors/partition/footprint.ts";
+import type { GrowthRefusals } from "../../../../src/actors/partition/state/growth-refusals.ts";
 import { CLUSTER_VERSION } from "../../../../src/base/cluster-version.ts";
 import { fixture } from "../../../agents/modules.ts";
 import { lettersIn, ShardDriver } from "../../../support/shard-driver.ts";
 
 const ONE = "default/probe/one";
-const REFUSED = "STORAGE_QUOTA_EXCEEDED";
-const SHORT = { code: REFUSED, reason: "short", retryCode: "STORAGE_FULL" } as const;
-const LARGE = "x".repeat(100_000);
+const CACHED = "default/cache/one";
+const OF_STORAGE = { code: "STORAGE_FULL", reason: "short" } as const;
+const OF_MEMORY = { code: "MEMORY_FULL", reason: "short" } as const;
+const ALL = { newActor: OF_MEMORY, newDurableActor: OF_STORAGE, durableSend: OF_STORAGE };
 
-function started(): ShardDriver {
-  const driver = new ShardDriver([{ name: "probe", wasm: fixture("probe") }]);
+function started(refusals: GrowthRefusals): ShardDriver {
+  const wasm = fixture("probe");
+  const driver = new ShardDriver([
+    { name: "probe", wasm },
+    { name: "cache", wasm, spec: "durability: ephemeral" },
+  ]);
   driver.control({ kind: "cluster-version", version: CLUSTER_VERSION });
-  driver.ask(ONE, "put small abc");
+  for (const receiver of [ONE, CACHED]) driver.ask(receiver, "put small abc");
+  driver.handle({ kind: "growth-refusals", refusals });
   return driver;
 }
 
-function footprintOf(driver: ShardDriver): Footprint {
-  return driver.query({ kind: "footprint", partition: 0, countsSleepless: true }) as Footprint;
+/** Returns the messages that a client can't get accepted, with the code. */
+function refusedBy(driver: ShardDriver): string[] {
+  const refused: string[] = [];
+  for (const receiver of [ONE, CACHED, "default/probe/new", "default/cache/new"]) {
+    const id = driver.submit(receiver, "put sent a");
+    driver.settle();
+    const send = driver.told.find(({ requestId }) => requestId === id);
+    for (const [kind, told] of Object.entries({ send, ask: driver.ask(receiver, "put asked a") }))
+      if (told?.code !== undefined) refused.push(`${kind} ${receiver} ${told.code}`);
+  }
+  return refused;
 }
 
-test("keeps a refused message of an agent as a dead letter, also after a restart", () => {
-  const driver = started();
-  driver.handle({ kind: "growth-refusal", refusal: SHORT });
-  expect(driver.ask(ONE, "put more a")?.code).toBe(REFUSED);
-  expect(driver.ask("default/probe/new", "self")?.code).toBe("STORAGE_FULL");
-  expect(driver.ask(ONE, "send default/probe/other self")?.text).toBe("ok");
-  expect(driver.ask(ONE, "delete small")?.text).toBe("ok");
-  driver.restart();
-  expect(lettersIn(driver)).toMatchObject([{ code: REFUSED }]);
-  expect(driver.ask(ONE, "list")?.text).toBe("");
+test("a shortage of memory refuses only new actors, also ephemeral ones", () => {
+  expect(refusedBy(started({ newActor: OF_MEMORY }))).toEqual([
+    "send default/probe/new MEMORY_FULL",
+    "ask default/probe/new MEMORY_FULL",
+    "send default/cache/new MEMORY_FULL",
+    "ask default/cache/new MEMORY_FULL",
+  ]);
 });
 
-test("a checkpoint does not end the refusal of the node", () => {
-  const driver = started();
-  driver.handle({ kind: "growth-refusal", refusal: SHORT });
-  driver.checkpoint();
-  expect(driver.ask(ONE, "put more a")?.code).toBe(REFUSED);
-  driver.handle({ kind: "growth-refusal", refusal: undefined });
-  expect(driver.ask(ONE, "put more a")?.text).toBe("ok");
+test("a shortage of storage refuses new durable actors, and then sends to durable actors", () => {
+  const ofNew = ["send default/probe/new STORAGE_FULL", "ask default/probe/new STORAGE_FULL"];
+  expect(refusedBy(started({ newDurableActor: OF_STORAGE }))).toEqual(ofNew);
+  expect(refusedBy(started({ newDurableActor: OF_STORAGE, durableSend: OF_STORAGE }))).toEqual([
+    `send ${ONE} STORAGE_FULL`,
+    ...ofNew,
+  ]);
 });
 
-test("refuses more WebAssembly memory only if snapshots lack space", () => {
-  const driver = started();
-  const grows = (limitsSnapshots: boolean): string | undefined => {
-    driver.handle({ kind: "growth-refusal", refusal: { ...SHORT, limitsSnapshots } });
-    return driver.ask(ONE, `get small ${LARGE}`)?.code;
-  };
-  expect(grows(true)).toBe(REFUSED);
-  expect(grows(false)).toBeUndefined();
+test("a sleeping actor does not count as new", () => {
+  const driver = started(ALL);
+  driver.ask(ONE, `put large ${"x".repeat(10_000)}`);
+  for (let i = 0; i < 3; i++) driver.checkpoint();
+  expect(driver.query({ kind: "status", partition: 0 })).toMatchObject({ sleepingActors: 1 });
+  expect(driver.ask(ONE, "get small")?.text).toBe("abc");
+});
+
+test("the sends and timers of agents may still add actors and data", () => {
+  const driver = started(ALL);
+  expect(driver.ask(ONE, "send default/probe/other put sent a")?.text).toBe("ok");
+  expect(driver.ask(ONE, "timer 1 0 fired")?.text).toBe("ok");
+  driver.tick();
+  driver.settle();
+  expect(driver.ask("default/probe/other", "get sent")?.text).toBe("a");
+  expect(driver.ask(ONE, "get timer-1")?.text).toBe("fired");
+  expect(lettersIn(driver)).toEqual([]);
 });
 
 test("a send from NATS waits for the end of the shortage", () => {
-  const driver = started();
-  driver.handle({ kind: "growth-refusal", refusal: SHORT });
+  const driver = started(ALL);
   driver.stream(1, ONE, "put sent a");
   driver.settle();
   expect(driver.streamSettled).toEqual([]);
-  driver.handle({ kind: "growth-refusal", refusal: undefined });
+  driver.handle({ kind: "growth-refusals", refusals: {} });
   driver.ask(ONE, "self");
   expect(driver.ask(ONE, "get sent")?.text).toBe("a");
-});
-
-test("counts the actors that a timer keeps awake, but not idle ones or a backlog", () => {
-  const driver = started();
-  driver.ask(ONE, `put large ${LARGE}`);
-  expect(footprintOf(driver).sleeplessBytes).toBe(0);
-  driver.ask(ONE, "timer 1 60000");
-  expect(footprintOf(driver).sleeplessBytes).toBeGreaterThan(LARGE.length);
-  driver.submit(ONE, "wait 2 60000");
-  driver.settle();
-  expect(footprintOf(driver).sleeplessBytes).toBe(0);
-});
-
-test("reports the data that the next checkpoint will write", () => {
-  const driver = started();
-  const probe = () => footprintOf(driver).agents[0]!;
-  expect(probe()).toMatchObject({ stored: { actors: 0 }, unstored: { actors: 1 }, stateBytes: 8 });
-  driver.handle({ kind: "request-checkpoint", partition: 0 });
-  driver.settle();
-  expect(footprintOf(driver).checkpointBytes).toBeGreaterThan(0);
-  expect(probe()).toMatchObject({ stored: { actors: 1 }, unstored: { actors: 0 }, dirtyBytes: 0 });
-  driver.ask(ONE, "self");
-  expect(probe().dirtyBytes).toBe(probe().stored.bytes);
 });

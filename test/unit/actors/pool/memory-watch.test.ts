@@ -9,6 +9,7 @@ interface Watched {
   use(bytes: number): { isFull: boolean; relieved: number };
   readonly collections: number;
   readonly trims: number;
+  readonly changes: readonly boolean[];
   readonly warning: string | undefined;
 }
 
@@ -17,8 +18,9 @@ function watched(): Watched {
   let collections = 0;
   let relieved = 0;
   let trims = 0;
+  const changes: boolean[] = [];
   const log = createLogger({ level: "silent", format: "json" });
-  const watch = new MemoryWatch({
+  const watch: MemoryWatch = new MemoryWatch({
     bytesMax: BYTES_MAX,
     log,
     usedBytes: () => usedBytes,
@@ -31,8 +33,12 @@ function watched(): Watched {
     trim: () => {
       trims++;
     },
+    changed: () => {
+      changes.push(watch.isNearlyFull);
+    },
   });
   return {
+    changes,
     drop: (bytes) => {
       watch.dropped(bytes);
     },
@@ -72,6 +78,14 @@ test("takes messages again when memory stays just below the limit", () => {
   for (let i = 0; i < 30; i++) expect(watch.use(1010).isFull).toBe(true);
   const states = Array.from({ length: 30 }, () => watch.use(980).isFull);
   expect([states[0], states.at(-1)]).toEqual([true, false]);
+});
+
+test("reports when memory begins and ceases to be nearly full", () => {
+  const watch = watched();
+  for (const bytes of [800, 940, 940]) watch.use(bytes);
+  expect(watch.changes).toEqual([]);
+  for (const bytes of [950, 1000, 960, 940]) watch.use(bytes);
+  expect(watch.changes).toEqual([true, false]);
 });
 
 test("warns while memory is full or stays scarce, but not of a short peak", () => {

@@ -22,9 +22,9 @@ test("counts the frames that another node has appended", async () => {
     await openJetStream(connection, options),
     await openJetStream(connection, options),
   ];
-  expect((await own.space()).logBytes).toBe(0);
+  const before = (await own.space()).bytes;
   await other.log.append(3, 0, new Uint8Array(10_000), 1);
-  await expect.poll(async () => (await own.space()).logBytes).toBeGreaterThan(10_000);
+  await expect.poll(async () => (await own.space()).bytes).toBeGreaterThan(before + 10_000);
 });
 
 test("divides the free space of an account by the replicas", () => {

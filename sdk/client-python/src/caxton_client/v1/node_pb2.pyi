@@ -149,7 +149,7 @@ class PartitionStatus(_message.Message):
     def __init__(self, partition: _Optional[int] = ..., worker: _Optional[int] = ..., ready: bool = ..., epoch: _Optional[int] = ..., frame: _Optional[int] = ..., actors: _Optional[int] = ..., pending_messages: _Optional[int] = ..., dead_letters: _Optional[int] = ..., turns: _Optional[int] = ..., turns_failed: _Optional[int] = ..., turns_replayed: _Optional[int] = ..., recovered_pending: _Optional[int] = ..., sleeping_actors: _Optional[int] = ...) -> None: ...
 
 class StorageStatus(_message.Message):
-    __slots__ = ("engine", "directory", "bytes", "bytes_max", "fsyncs", "commits", "full", "clean_start", "durability", "durability_verified", "log_bytes", "log_bytes_max")
+    __slots__ = ("engine", "directory", "bytes", "bytes_max", "fsyncs", "commits", "full", "clean_start", "durability", "durability_verified", "total_bytes", "total_bytes_max")
     ENGINE_FIELD_NUMBER: _ClassVar[int]
     DIRECTORY_FIELD_NUMBER: _ClassVar[int]
     BYTES_FIELD_NUMBER: _ClassVar[int]
@@ -160,8 +160,8 @@ class StorageStatus(_message.Message):
     CLEAN_START_FIELD_NUMBER: _ClassVar[int]
     DURABILITY_FIELD_NUMBER: _ClassVar[int]
     DURABILITY_VERIFIED_FIELD_NUMBER: _ClassVar[int]
-    LOG_BYTES_FIELD_NUMBER: _ClassVar[int]
-    LOG_BYTES_MAX_FIELD_NUMBER: _ClassVar[int]
+    TOTAL_BYTES_FIELD_NUMBER: _ClassVar[int]
+    TOTAL_BYTES_MAX_FIELD_NUMBER: _ClassVar[int]
     engine: str
     directory: str
     bytes: int
@@ -172,9 +172,9 @@ class StorageStatus(_message.Message):
     clean_start: bool
     durability: str
     durability_verified: bool
-    log_bytes: int
-    log_bytes_max: int
-    def __init__(self, engine: _Optional[str] = ..., directory: _Optional[str] = ..., bytes: _Optional[int] = ..., bytes_max: _Optional[int] = ..., fsyncs: _Optional[int] = ..., commits: _Optional[int] = ..., full: bool = ..., clean_start: bool = ..., durability: _Optional[str] = ..., durability_verified: bool = ..., log_bytes: _Optional[int] = ..., log_bytes_max: _Optional[int] = ...) -> None: ...
+    total_bytes: int
+    total_bytes_max: int
+    def __init__(self, engine: _Optional[str] = ..., directory: _Optional[str] = ..., bytes: _Optional[int] = ..., bytes_max: _Optional[int] = ..., fsyncs: _Optional[int] = ..., commits: _Optional[int] = ..., full: bool = ..., clean_start: bool = ..., durability: _Optional[str] = ..., durability_verified: bool = ..., total_bytes: _Optional[int] = ..., total_bytes_max: _Optional[int] = ...) -> None: ...
 
 class GetConfigRequest(_message.Message):
     __slots__ = ()
