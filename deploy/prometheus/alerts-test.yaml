@@ -53,6 +53,45 @@ tests:
             exp_annotations:
               summary: a has used 160% of its space
               description: When it is full, new messages are refused with STORAGE_FULL. Free space on the file system, raise storage.sizeBytesMax, or release quarantined actors, which keep the log from being trimmed.
+  - name: a is short of storage, b stays short of memory, and c has a short peak
+    interval: 15s
+    input_series:
+      - { series: 'caxton_storage_scarce{job="caxton", instance="a"}', values: 0x40 1x200 }
+      - { series: 'caxton_growth_refused{job="caxton", instance="a"}', values: 0x110 1x200 }
+      - { series: 'caxton_memory_scarce{job="caxton", instance="b"}', values: 0x40 1x70 0 1x200 }
+      - { series: 'caxton_memory_full{job="caxton", instance="b"}', values: 0x40 1x75 0 1x200 }
+      - { series: 'caxton_memory_scarce{job="caxton", instance="c"}', values: 0x100 1x8 0x200 }
+      - { series: 'caxton_memory_full{job="caxton", instance="c"}', values: 0x104 1x1 0x200 }
+    alert_rule_test:
+      - { eval_time: 25m, alertname: CaxtonGrowthRefused }
+      - eval_time: 30m
+        alertname: CaxtonStorageScarce
+        exp_alerts:
+          - exp_labels: { severity: page, job: caxton, instance: a }
+            exp_annotations:
+              summary: The storage of a is nearly full
+              description: The node will refuse growth, and then all messages. 'caxton node status' says what is short. Delete data, or add space.
+      - eval_time: 30m
+        alertname: CaxtonGrowthRefused
+        exp_alerts:
+          - exp_labels: { severity: page, job: caxton, instance: a }
+            exp_annotations:
+              summary: a refuses growth
+              description: Clients can't create actors, and their sends may be refused too. 'caxton node status' says whether storage or memory is short. Delete data, or add capacity.
+      - eval_time: 30m
+        alertname: CaxtonMemoryScarce
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: caxton, instance: b }
+            exp_annotations:
+              summary: b stays near its memory limit
+              description: It unloads actors early, and may refuse growth or all messages. Raise limits.memoryBytesMax, or add a node.
+      - eval_time: 30m
+        alertname: CaxtonMemoryFull
+        exp_alerts:
+          - exp_labels: { severity: page, job: caxton, instance: b }
+            exp_annotations:
+              summary: b has reached its memory limit
+              description: New messages are refused with MEMORY_FULL. Raise limits.memoryBytesMax, add a node, or delete ephemeral actors, which never leave memory.
   - name: a message of a NATS client is refused
     interval: 15s
     input_series:

@@ -80,6 +80,34 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has used {{ $value | humanizePercentage }} of its space"
           description: When it is full, new messages are refused with STORAGE_FULL. Free space on the file system, raise storage.sizeBytesMax, or release quarantined actors, which keep the log from being trimmed.
+      - alert: CaxtonStorageScarce
+        expr: caxton_storage_scarce == 1
+        for: 10m
+        labels: { severity: page }
+        annotations:
+          summary: The storage of {{ $labels.instance }} is nearly full
+          description: The node will refuse growth, and then all messages. 'caxton node status' says what is short. Delete data, or add space.
+      # These rules use averages, because the node goes in and out of these states as it frees memory.
+      - alert: CaxtonMemoryScarce
+        expr: avg_over_time(caxton_memory_scarce[10m]) > 0.5
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.instance }} stays near its memory limit"
+          description: It unloads actors early, and may refuse growth or all messages. Raise limits.memoryBytesMax, or add a node.
+      - alert: CaxtonMemoryFull
+        expr: avg_over_time(caxton_memory_full[5m]) > 0.25
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.instance }} has reached its memory limit"
+          description: New messages are refused with MEMORY_FULL. Raise limits.memoryBytesMax, add a node, or delete ephemeral actors, which never leave memory.
+      - alert: CaxtonGrowthRefused
+        expr: max_over_time(caxton_growth_refused[5m]) == 1
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.instance }} refuses growth"
+          description: Clients can't create actors, and their sends may be refused too. 'caxton node status' says whether storage or memory is short. Delete data, or add capacity.
       - alert: CaxtonTurnsFail
         expr: rate(caxton_turns_failed_total[5m]) > 0.05 * rate(caxton_turns_total[5m]) and rate(caxton_turns_failed_total[5m]) > 0.1
         for: 10m

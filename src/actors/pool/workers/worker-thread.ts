@@ -1,6 +1,7 @@
 /** Starts worker threads. The simulation replaces `startWorkerThread` with its own `StartThread`, which runs workers without real threads. */
 import { type ResourceLimits, Worker } from "node:worker_threads";
 import { entryFile } from "../../../base/assets.ts";
+import { MIB } from "../../../base/quantities/units.ts";
 import { CaxtonError, ensureError } from "../../../base/errors.ts";
 import { GUEST_STACK_MEGABYTES } from "../../wasm/rewrite/bounds.ts";
 import type { WorkerStart } from "../../worker/worker-protocol.ts";
@@ -29,6 +30,10 @@ export const WORKER_RESOURCE_LIMITS: ResourceLimits = {
   maxOldGenerationSizeMb: 1024 * 1024,
 };
 
+const YOUNG_SHARE = 1 / 16;
+/** The size that V8 chooses on a large machine. */
+const YOUNG_MEGABYTES_MAX = 96;
+
 export const startWorkerThread: StartThread = (start, listener) => {
   const thread = createThread(start);
   thread.on("message", listener.received);
@@ -37,12 +42,18 @@ export const startWorkerThread: StartThread = (start, listener) => {
   return thread;
 };
 
+/** V8 sizes a thread's young generation by the machine. On a small node, that garbage alone would take a sixth of limits.memoryBytesMax. */
+function youngLimitOf({ limits }: WorkerStart): ResourceLimits {
+  const megabytes = Math.ceil((limits.memoryBytesMax * YOUNG_SHARE) / MIB);
+  return megabytes < YOUNG_MEGABYTES_MAX ? { maxYoungGenerationSizeMb: megabytes } : {};
+}
+
 function createThread(start: WorkerStart): Worker {
   try {
     return new Worker(entryFile("worker"), {
       workerData: start,
       name: `caxton-worker-${String(start.worker)}`,
-      resourceLimits: WORKER_RESOURCE_LIMITS,
+      resourceLimits: { ...WORKER_RESOURCE_LIMITS, ...youngLimitOf(start) },
     });
   } catch (thrown) {
     const cause = ensureError(thrown);

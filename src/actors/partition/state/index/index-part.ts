@@ -4,6 +4,7 @@
  */
 import { constants, crc32, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { invariant } from "../../../../base/assert.ts";
+import { ownCopyOf } from "../../../../base/bytes.ts";
 import type { BlobPart } from "../blob-ports.ts";
 import { BinaryReader, BinaryWriter } from "../../../message/binary.ts";
 import type { Pack } from "../image-packs.ts";
@@ -126,7 +127,9 @@ export function decodeFooter(sha256: string, bytes: Buffer): Footer | undefined 
 export function decodeBlock({ firstKey }: IndexBlock, bytes: Buffer): IndexEntry[] | undefined {
   const entries: IndexEntry[] = [];
   try {
-    const reader = new BinaryReader(zstdDecompressSync(bytes));
+    const content = zstdDecompressSync(bytes);
+    // The result is a view of 64 KB, which a cached value would keep in memory, however small its block is.
+    const reader = new BinaryReader(ownCopyOf(content, 0, content.length));
     while (!reader.isAtEnd)
       entries.push({ key: reader.latin1(), value: reader.option(() => reader.block()) });
   } catch {

@@ -1,6 +1,7 @@
 /** A partition stops growing before its checkpoints are too large for backups. */
 import { expect, test } from "vitest";
 import { CLUSTER_VERSION } from "../../../../../src/base/cluster-version.ts";
+import { compileAssemblyScript } from "../../../../../src/compile/languages/assemblyscript.ts";
 import { fixture } from "../../../../agents/modules.ts";
 import { lettersIn, ShardDriver } from "../../../../support/shard-driver.ts";
 
@@ -72,5 +73,25 @@ test("a restart keeps the refusals of the log, and measures the partition again"
   driver.restart();
   expect(driver.ask(other, "get more")?.text).toBe("none");
   expect(driver.ask(ONE, "get more")?.text).toBe("none");
+  expect(lettersIn(driver)).toMatchObject([{ code: REFUSED }]);
+});
+
+test("a timer of a full partition may set itself again, but not with a larger payload", async () => {
+  const source = `import { Message, reply, timers } from "caxton";
+    let fired = 0;
+    export function onMessage(message: Message): void {
+      if (message.isTimer) timers.set(1, 1, message.text + (++fired < 3 ? "" : "x"));
+      else if (message.text != "") timers.set(1, 1, message.text);
+      if (message.wantsReply) reply(fired.toString());
+    }`;
+  const built = await compileAssemblyScript(new Map([["index.ts", source]]));
+  if (built.kind === "failed") throw new Error(JSON.stringify(built.findings));
+  const agents = [{ name: "probe", wasm: Buffer.from(built.wasm) }];
+  const driver = new ShardDriver(agents, 1, {}, { checkpointBytesMax: LARGE.length });
+  driver.control({ kind: "cluster-version", version: CLUSTER_VERSION });
+  driver.ask(ONE, LARGE);
+  checkpoint(driver);
+  for (let i = 0; i < 3; i++) driver.checkpoint();
+  expect(driver.ask(ONE, "")?.text).toBe("2");
   expect(lettersIn(driver)).toMatchObject([{ code: REFUSED }]);
 });

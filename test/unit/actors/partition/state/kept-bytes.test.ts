@@ -12,6 +12,11 @@ import {
 import { FLAG_CLIENT, FLAG_WANTS_REPLY } from "../../../../../src/actors/message/envelope-codes.ts";
 import { encodeEnvelope } from "../../../../../src/actors/message/envelope.ts";
 import { AgentShare } from "../../../../../src/actors/partition/state/agent-share.ts";
+import {
+  decodeBlock,
+  decodeFooter,
+  PartBuilder,
+} from "../../../../../src/actors/partition/state/index/index-part.ts";
 import { PartitionState } from "../../../../../src/actors/partition/state/partition-state.ts";
 import { beginHandler } from "../../../../../src/actors/partition/turns/open-handlers.ts";
 import { applyEffects } from "../../../../../src/actors/partition/turns/turn-effects.ts";
@@ -67,4 +72,13 @@ test("bytes that a partition keeps for long share their memory with no other byt
   for (const [name, bytes] of Object.entries(kept)) {
     expect(bytes.buffer.byteLength, name).toBe(bytes.length);
   }
+});
+
+test("a decoded block of the index keeps no more memory than its entries need", () => {
+  const builder = new PartBuilder([]);
+  builder.add({ key: "key", value: Buffer.alloc(BYTES) });
+  const { content, footerOffset } = builder.finish();
+  const block = decodeFooter("", content.subarray(footerOffset))!.blocks[0]!;
+  const [entry] = decodeBlock(block, content.subarray(block.offset, block.offset + block.length))!;
+  expect(entry!.value!.buffer.byteLength).toBeLessThan(2 * BYTES);
 });
