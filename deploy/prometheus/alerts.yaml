@@ -103,7 +103,7 @@ groups:
           summary: "{{ $labels.instance }} has reached its memory limit"
           description: New messages are refused with MEMORY_FULL. Raise limits.memoryBytesMax, add a node, or delete ephemeral actors, which never leave memory.
       - alert: CaxtonGrowthRefused
-        expr: max_over_time(caxton_growth_refused[5m]) == 1
+        expr: avg_over_time(caxton_growth_refused[5m]) > 0.25
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.instance }} refuses growth"

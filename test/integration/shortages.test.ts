@@ -163,24 +163,25 @@ test("refuses growth near the limit of the NATS account, and lets stored sends w
 });
 
 test("refuses new actors when memory is nearly full, until actors are deleted", async () => {
-  const bytesMax = 768 * MIB;
+  const bytesMax = 384 * MIB;
   // No actor sleeps at this cluster version.
-  const node = await start({ sets: [`limits.memoryBytesMax=${bytesMax}`, "cluster.versionMax=7"] });
+  const node = await start({
+    sets: [`limits.memoryBytesMax=${bytesMax}`, "storage.sizeBytesMax=1Gi", "cluster.versionMax=7"],
+  });
   await deployProbe(node);
   await ask(node, ONE, "put small abc");
-  await node.wire.deploy(manifest("hostile", "{durability: ephemeral}"), fixtureModule("hostile"));
+  await deployProbe(node, "large");
   let actors = 0;
-  // Each actor takes 16 MiB for good, which is less than the distance from the refusals to the limit.
   const grow = (): Promise<string> =>
-    node.wire.askText(`default/hostile/${actors++}`, "memory").catch(String);
-  const slowly = { ...SOON, interval: 250 };
-  await expect.poll(grow, slowly).toMatch(/refuses new actors, because its memory is nearly full/);
+    node.wire.askText(`default/large/${actors++}`, LARGE).catch(String);
+  const often = { ...SOON, interval: 1 };
+  await expect.poll(grow, often).toMatch(/refuses new actors, because its memory is nearly full/);
   await expect
-    .poll(async () => (await grow(), metricsOf(node)), slowly)
+    .poll(async () => (await grow(), metricsOf(node)), often)
     .toMatchObject({ growth_refused: 1, memory_scarce: 1, memory_full: 0 });
   await expect.poll(() => ask(node, ONE, "put more a"), SOON).toBe("ok");
 
   const { agents } = node.wire;
-  await node.wire.call(agents.deleteAgent.bind(agents), { namespace: "default", name: "hostile" });
+  await node.wire.call(agents.deleteAgent.bind(agents), { namespace: "default", name: "large" });
   await expect.poll(() => ask(node, "default/probe/new", "put more a"), SOON).toBe("ok");
 });

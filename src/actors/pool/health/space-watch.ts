@@ -5,6 +5,7 @@
  * 1. Only the free space refuses anything. `storage.sizeBytesMax` bounds the log, so any amount of blobs may be stored beside it.
  * 2. The reserve is a share of the whole space. It does not follow the load, and the nodes of a cluster agree on it.
  * 3. The history counts as free for the refusals, because it is deleted when a write needs its space.
+ * 4. Nothing is refused here without any free space. A write must fail then, because that makes the node unready and moves its partitions.
  */
 import { GIB, MIB } from "../../../base/quantities/units.ts";
 import type { Storage, StorageSpace } from "../../../storage/index.ts";
@@ -58,8 +59,8 @@ export class SpaceWatch {
     const reserveBytes = Math.max(segmentBytes, shareBytes);
     const usableBytes = bytesFree + ports.historyBytes();
     const reserves = this.refusesNewActors ? RECOVERED_RESERVES : 1;
-    this.refusesNewActors = usableBytes < reserves * reserveBytes;
-    this.refusesSends = usableBytes < segmentBytes;
+    this.refusesNewActors = bytesFree > 0 && usableBytes < reserves * reserveBytes;
+    this.refusesSends = this.refusesNewActors && usableBytes < segmentBytes;
     const scarceBytes = Math.max(SCARCE_RESERVES * reserveBytes, spaceBytes * SCARCE_SHARE);
     const { name, fix } = BOUNDS[boundBy];
     this.warning =

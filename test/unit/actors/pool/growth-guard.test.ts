@@ -59,6 +59,10 @@ test("refuses nothing for the sake of the history", async () => {
   expect(await scene.statesAt(40, 20)).toEqual(["warns", "no sends"]);
 });
 
+test("leaves the refusals to the failing writes when no space is free", async () => {
+  expect(await new Scene().statesAt(1, 0, 1)).toEqual(["no sends", "warns", "no sends"]);
+});
+
 test("refuses only new actors while memory is nearly full", () => {
   const scene = new Scene();
   scene.memory.isNearlyFull = true;
