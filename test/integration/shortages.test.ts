@@ -132,6 +132,26 @@ test("refuses growth on a nearly full disk, until a deletion has freed space", a
   await expect.poll(() => ask(node, "default/probe/new", "put more a"), SOON).toBe("ok");
 });
 
+test("loses no answered message when a full disk stalls the checkpoints", async ({ skip }) => {
+  const disk = await smallDisk(200);
+  if (disk === undefined) return skip();
+  const { directory, via } = disk;
+  const first = await start({ directory, via, sets: ["snapshots.intervalMs=100"] });
+  await deployProbe(first);
+  await ask(first, ONE, "put small abc");
+  await expect
+    .poll(() => (disk.fill(0), metricsOf(first)), SOON)
+    .toMatchObject({ storage_scarce: 1 });
+  // The log's segment is allocated already, so the log still has space.
+  const keys = Array.from({ length: 10 }, (_, i) => `key${i}`);
+  for (const key of keys) expect(await ask(first, ONE, `put ${key} ${key}`)).toBe("ok");
+  await first.server.kill("SIGKILL");
+
+  disk.empty();
+  const node = await start({ directory, via });
+  for (const key of keys) expect(await ask(node, ONE, `get ${key}`)).toBe(key);
+});
+
 test("refuses growth near the limit of the NATS account, and lets stored sends wait", async () => {
   const nats = await startNats({
     configuration: `accounts { A { jetstream: { max_file: 2GB }, users: [{ user: a, password: a }] } }`,
