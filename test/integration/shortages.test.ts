@@ -192,8 +192,10 @@ test("refuses new actors when memory is nearly full, until actors are deleted", 
   await ask(node, ONE, "put small abc");
   await deployProbe(node, "large");
   let actors = 0;
-  const grow = (): Promise<string> =>
+  const create = (): Promise<string> =>
     node.wire.askText(`default/large/${actors++}`, LARGE).catch(String);
+  const grow = async (): Promise<string> =>
+    (await Promise.all(Array.from({ length: 4 }, create))).join();
   const often = { ...SOON, interval: 1 };
   await expect.poll(grow, often).toMatch(/refuses new actors, because its memory is nearly full/);
   await expect
