@@ -453,7 +453,10 @@ export class Shard {
   }
 
   private scheduleTick(): void {
-    let afterMs = this.quotas.wakeInMs;
+    // Scans that pause while memory is scarce continue when that ends.
+    const scarceMs =
+      this.scarceUntilMs > 0 ? this.scarceUntilMs - this.ports.clock.monotonicMs() : 0;
+    let afterMs = Math.min(this.quotas.wakeInMs, scarceMs > 0 ? scarceMs : Infinity);
     for (const hosted of this.partitions.values()) {
       const { processor, checkpointer, intake, stream, upkeep, phase } = hosted;
       if (phase !== "open") continue;

@@ -25,6 +25,8 @@ import { listSleepers, type SleeperPage } from "./stored-sleeper.ts";
 const PAGE_KEYS = 256;
 /** Bytes of sleepers that a scan wakes between two checks of the memory. Estimated from their mean size. */
 const WAKE_BYTES = 1024 * 1024;
+/** Pause between the steps that empty packs while memory is scarce. At full speed, their garbage would fill the memory. */
+const SCARCE_PAUSE_MS = 2000;
 
 export interface ScanPorts {
   readonly images: ActorImages;
@@ -119,7 +121,9 @@ export class SleeperScan {
   }
 
   *#wakeAtOnce(addresses: readonly string[], packs?: Wanted["packs"]): Steps {
-    const { state, waker } = this.#host;
+    const { state, waker, ports, clock } = this.#host;
+    const pausedUntilMs = packs?.size ? clock.servedMs() + SCARCE_PAUSE_MS : 0;
+    yield () => clock.servedMs() >= pausedUntilMs || !ports.isMemoryScarce();
     yield () => this.#ports.mayWake() && this.#hasSpace();
     for (const address of addresses) {
       this.#pending++;

@@ -136,6 +136,20 @@ test("an erasure replaces only the blobs that have held the actor", () => {
   expectSameAsLog(driver);
 });
 
+test("packs are emptied slowly while memory is scarce", () => {
+  const driver = withGroups();
+  driver.control({ kind: "delete", actor: at("erased") });
+  driver.settle();
+  renew(driver, "flush", false);
+  driver.handle({ kind: "relieve" });
+  const before = driver.state.sleepers.count;
+  driver.query({ kind: "renew", partition: 0, name: "renew", replacesPacks: true });
+  expect([driver.state.sleepers.count, isStored(driver, "secret")]).toEqual([before, true]);
+  driver.checkpoint();
+  renew(driver, "renew", true);
+  expect(isStored(driver, "secret")).toBe(false);
+});
+
 test("an erasure spares an actor that was created again, and ends", () => {
   const driver = withGroups();
   driver.control({ kind: "delete", actor: at("erased") });
