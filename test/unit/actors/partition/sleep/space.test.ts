@@ -142,9 +142,8 @@ test("packs are emptied slowly while memory is scarce", () => {
   driver.settle();
   renew(driver, "flush", false);
   driver.handle({ kind: "relieve" });
-  const before = driver.state.sleepers.count;
-  driver.query({ kind: "renew", partition: 0, name: "renew", replacesPacks: true });
-  expect([driver.state.sleepers.count, isStored(driver, "secret")]).toEqual([before, true]);
+  const query = { kind: "renew", partition: 0, name: "renew", replacesPacks: true } as const;
+  for (let asks = 0; asks < 10; asks++) expect(driver.query(query)).toBeUndefined();
   driver.checkpoint();
   renew(driver, "renew", true);
   expect(isStored(driver, "secret")).toBe(false);
