@@ -42,9 +42,11 @@ export {
   RECOVERED_RECORD,
   RESTORING_RECORD,
   type Storage,
+  type StorageSpace,
   type StoredRecord,
   type Stores,
 } from "./port.ts";
+export { RecordChanges } from "./record-changes.ts";
 export { policyOf, type RecordKey } from "./record-kinds.ts";
 export { repeatUntil, withRetries } from "./retrying-storage.ts";
 export { SharedList } from "./shared-list.ts";

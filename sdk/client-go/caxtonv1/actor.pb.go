@@ -293,7 +293,9 @@ type Actor struct {
 	// The frame of its newest turn, which tells it from a deleted actor with as many turns. 0 once its image includes this turn.
 	TurnFrame int64 `protobuf:"varint,19,opt,name=turn_frame,json=turnFrame,proto3" json:"turn_frame,omitempty"`
 	// Time of its newest turn, failed turn or revert. 0 if its node has an earlier release.
-	LastActiveMs  int64 `protobuf:"varint,20,opt,name=last_active_ms,json=lastActiveMs,proto3" json:"last_active_ms,omitempty"`
+	LastActiveMs int64 `protobuf:"varint,20,opt,name=last_active_ms,json=lastActiveMs,proto3" json:"last_active_ms,omitempty"`
+	// Differs between the actors that have had this address. 0 if the actor is from an earlier release.
+	Incarnation   int64 `protobuf:"varint,21,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -464,6 +466,13 @@ func (x *Actor) GetTurnFrame() int64 {
 func (x *Actor) GetLastActiveMs() int64 {
 	if x != nil {
 		return x.LastActiveMs
+	}
+	return 0
+}
+
+func (x *Actor) GetIncarnation() int64 {
+	if x != nil {
+		return x.Incarnation
 	}
 	return 0
 }
@@ -1251,7 +1260,9 @@ type RevertActorRequest struct {
 	// Only reports what the revert would do.
 	DryRun bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// Makes the call fail with ACTOR_CHANGED unless this is the actor's newest turn. Such a call can be repeated safely.
-	IfTurn        *int64 `protobuf:"varint,4,opt,name=if_turn,json=ifTurn,proto3,oneof" json:"if_turn,omitempty"`
+	IfTurn *int64 `protobuf:"varint,4,opt,name=if_turn,json=ifTurn,proto3,oneof" json:"if_turn,omitempty"`
+	// The same for `Actor.incarnation`, because a later actor at the address can reach the same turn.
+	IfIncarnation *int64 `protobuf:"varint,5,opt,name=if_incarnation,json=ifIncarnation,proto3,oneof" json:"if_incarnation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1310,6 +1321,13 @@ func (x *RevertActorRequest) GetDryRun() bool {
 func (x *RevertActorRequest) GetIfTurn() int64 {
 	if x != nil && x.IfTurn != nil {
 		return *x.IfTurn
+	}
+	return 0
+}
+
+func (x *RevertActorRequest) GetIfIncarnation() int64 {
+	if x != nil && x.IfIncarnation != nil {
+		return *x.IfIncarnation
 	}
 	return 0
 }
@@ -1765,7 +1783,7 @@ var File_caxton_v1_actor_proto protoreflect.FileDescriptor
 
 const file_caxton_v1_actor_proto_rawDesc = "" +
 	"\n" +
-	"\x15caxton/v1/actor.proto\x12\tcaxton.v1\x1a\x1acaxton/v1/past_point.proto\x1a\x1cgoogle/api/annotations.proto\"\x8d\x05\n" +
+	"\x15caxton/v1/actor.proto\x12\tcaxton.v1\x1a\x1acaxton/v1/past_point.proto\x1a\x1cgoogle/api/annotations.proto\"\xaf\x05\n" +
 	"\x05Actor\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12.\n" +
@@ -1790,7 +1808,8 @@ const file_caxton_v1_actor_proto_rawDesc = "" +
 	"\x11upgrade_waits_for\x18\x12 \x01(\tR\x0fupgradeWaitsFor\x12\x1d\n" +
 	"\n" +
 	"turn_frame\x18\x13 \x01(\x03R\tturnFrame\x12$\n" +
-	"\x0elast_active_ms\x18\x14 \x01(\x03R\flastActiveMs\"\x89\x03\n" +
+	"\x0elast_active_ms\x18\x14 \x01(\x03R\flastActiveMs\x12 \n" +
+	"\vincarnation\x18\x15 \x01(\x03R\vincarnation\"\x89\x03\n" +
 	"\x11ListActorsRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x14\n" +
 	"\x05agent\x18\x02 \x01(\tR\x05agent\x12.\n" +
@@ -1850,14 +1869,16 @@ const file_caxton_v1_actor_proto_rawDesc = "" +
 	"\x11ResetActorRequest\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\"<\n" +
 	"\x12ResetActorResponse\x12&\n" +
-	"\x05actor\x18\x01 \x01(\v2\x10.caxton.v1.ActorR\x05actor\"\x97\x01\n" +
+	"\x05actor\x18\x01 \x01(\v2\x10.caxton.v1.ActorR\x05actor\"\xd6\x01\n" +
 	"\x12RevertActorRequest\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12$\n" +
 	"\x02to\x18\x02 \x01(\v2\x14.caxton.v1.PastPointR\x02to\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x1c\n" +
-	"\aif_turn\x18\x04 \x01(\x03H\x00R\x06ifTurn\x88\x01\x01B\n" +
+	"\aif_turn\x18\x04 \x01(\x03H\x00R\x06ifTurn\x88\x01\x01\x12*\n" +
+	"\x0eif_incarnation\x18\x05 \x01(\x03H\x01R\rifIncarnation\x88\x01\x01B\n" +
 	"\n" +
-	"\b_if_turn\"\xd8\x03\n" +
+	"\b_if_turnB\x11\n" +
+	"\x0f_if_incarnation\"\xd8\x03\n" +
 	"\x13RevertActorResponse\x12&\n" +
 	"\x05actor\x18\x01 \x01(\v2\x10.caxton.v1.ActorR\x05actor\x12.\n" +
 	"\x06copied\x18\x02 \x01(\v2\x16.caxton.v1.CopiedStateR\x06copied\x12\x1c\n" +

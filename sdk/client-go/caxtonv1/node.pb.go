@@ -800,19 +800,25 @@ type StorageStatus struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Engine    string                 `protobuf:"bytes,1,opt,name=engine,proto3" json:"engine,omitempty"`
 	Directory string                 `protobuf:"bytes,2,opt,name=directory,proto3" json:"directory,omitempty"`
-	Bytes     int64                  `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	BytesMax  int64                  `protobuf:"varint,4,opt,name=bytes_max,json=bytesMax,proto3" json:"bytes_max,omitempty"`
-	Fsyncs    int64                  `protobuf:"varint,5,opt,name=fsyncs,proto3" json:"fsyncs,omitempty"`
-	Commits   int64                  `protobuf:"varint,6,opt,name=commits,proto3" json:"commits,omitempty"`
-	Full      bool                   `protobuf:"varint,7,opt,name=full,proto3" json:"full,omitempty"`
+	// Size of the log.
+	Bytes int64 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// Space that the log may use: storage.sizeBytesMax, or less if the disk has less.
+	BytesMax int64 `protobuf:"varint,4,opt,name=bytes_max,json=bytesMax,proto3" json:"bytes_max,omitempty"`
+	Fsyncs   int64 `protobuf:"varint,5,opt,name=fsyncs,proto3" json:"fsyncs,omitempty"`
+	Commits  int64 `protobuf:"varint,6,opt,name=commits,proto3" json:"commits,omitempty"`
+	Full     bool  `protobuf:"varint,7,opt,name=full,proto3" json:"full,omitempty"`
 	// The node was last stopped cleanly.
 	CleanStart bool `protobuf:"varint,8,opt,name=clean_start,json=cleanStart,proto3" json:"clean_start,omitempty"`
 	// durable: a message is on disk before it is acknowledged. fast: shortly after, so a power failure can lose it.
 	Durability string `protobuf:"bytes,9,opt,name=durability,proto3" json:"durability,omitempty"`
 	// False if the node can't check that the storage servers are configured that way.
 	DurabilityVerified bool `protobuf:"varint,10,opt,name=durability_verified,json=durabilityVerified,proto3" json:"durability_verified,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Size of one copy of the log, the snapshots, the checkpoints, the code and the records. 0 for a node of an earlier release.
+	TotalBytes int64 `protobuf:"varint,11,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"`
+	// total_bytes plus the free space. 0 if the node can't see the free space of its NATS servers.
+	TotalBytesMax int64 `protobuf:"varint,12,opt,name=total_bytes_max,json=totalBytesMax,proto3" json:"total_bytes_max,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StorageStatus) Reset() {
@@ -913,6 +919,20 @@ func (x *StorageStatus) GetDurabilityVerified() bool {
 		return x.DurabilityVerified
 	}
 	return false
+}
+
+func (x *StorageStatus) GetTotalBytes() int64 {
+	if x != nil {
+		return x.TotalBytes
+	}
+	return 0
+}
+
+func (x *StorageStatus) GetTotalBytesMax() int64 {
+	if x != nil {
+		return x.TotalBytesMax
+	}
+	return 0
 }
 
 type GetConfigRequest struct {
@@ -1957,7 +1977,7 @@ const file_caxton_v1_node_proto_rawDesc = "" +
 	" \x01(\x03R\vturnsFailed\x12%\n" +
 	"\x0eturns_replayed\x18\v \x01(\x03R\rturnsReplayed\x12+\n" +
 	"\x11recovered_pending\x18\f \x01(\x03R\x10recoveredPending\x12'\n" +
-	"\x0fsleeping_actors\x18\r \x01(\x03R\x0esleepingActors\"\xb0\x02\n" +
+	"\x0fsleeping_actors\x18\r \x01(\x03R\x0esleepingActors\"\xf9\x02\n" +
 	"\rStorageStatus\x12\x16\n" +
 	"\x06engine\x18\x01 \x01(\tR\x06engine\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x12\x14\n" +
@@ -1972,7 +1992,10 @@ const file_caxton_v1_node_proto_rawDesc = "" +
 	"durability\x18\t \x01(\tR\n" +
 	"durability\x12/\n" +
 	"\x13durability_verified\x18\n" +
-	" \x01(\bR\x12durabilityVerified\"\x12\n" +
+	" \x01(\bR\x12durabilityVerified\x12\x1f\n" +
+	"\vtotal_bytes\x18\v \x01(\x03R\n" +
+	"totalBytes\x12&\n" +
+	"\x0ftotal_bytes_max\x18\f \x01(\x03R\rtotalBytesMax\"\x12\n" +
 	"\x10GetConfigRequest\"C\n" +
 	"\x11GetConfigResponse\x12.\n" +
 	"\bsettings\x18\x01 \x03(\v2\x12.caxton.v1.SettingR\bsettings\"i\n" +

@@ -23,8 +23,12 @@ export interface PartitionStatus {
   readonly epoch: number;
   readonly frame: number;
   readonly actors: number;
-  /** The part of `actors` that is asleep. Nodes of earlier releases omit it. */
+  /** The part of `actors` that is asleep. Nodes of earlier releases omit this field and the next two. */
   readonly sleepingActors?: number;
+  /** Estimated memory of the awake durable actors, without their WebAssembly memory. */
+  readonly awakeBytes?: number;
+  /** Stored size of the index of the sleeping actors. */
+  readonly indexBytes?: number;
   readonly pendingMessages: number;
   readonly deadLetters: number;
   readonly turns: number;
@@ -56,6 +60,14 @@ export interface ProcessStatus {
   readonly cgroups?: readonly CgroupUsage[] | undefined;
 }
 
+export interface Shortages {
+  readonly isStorageScarce: boolean;
+  /** Also true while memory is full. */
+  readonly isMemoryScarce: boolean;
+  readonly isMemoryFull: boolean;
+  readonly refusesGrowth: boolean;
+}
+
 export interface NodeStatus {
   readonly nodeId: string;
   readonly version: string;
@@ -67,6 +79,7 @@ export interface NodeStatus {
   /** Missing for nodes of earlier releases. */
   readonly peaks?: ProcessPeaks;
   readonly history?: HistoryUsage;
+  readonly shortages?: Shortages;
   /** Set while the server is paused after a restore. */
   readonly pause?: Pause | undefined;
   readonly workers: number;
@@ -75,8 +88,13 @@ export interface NodeStatus {
   readonly storage: {
     readonly engine: string;
     readonly directory: string;
+    /** This field and the next one cover only the log. */
     readonly bytes: number;
     readonly bytesMax: number;
+    /** Size of the log, the blobs and the records. Nodes of earlier releases omit this field and the next one. */
+    readonly totalBytes?: number;
+    /** `totalBytes` plus the free space. 0 if the free space is unknown. */
+    readonly totalBytesMax?: number;
     readonly fsyncs: number;
     readonly commits: number;
     readonly full: boolean;

@@ -11,6 +11,7 @@ import {
   decodeJson,
   encodeJson,
   JsonRecord,
+  RecordChanges,
   type RecordKey,
   type Storage,
   type StoredRecord,
@@ -171,9 +172,13 @@ export class TombstoneStore {
   readonly #storage: Pick<Storage, "records">;
   /** The last result of `read`, and the revisions of the records that it was made from. */
   #last = { revisions: "", parsed: new ParsedRecords([], undefined), deletions: new Deletions() };
+  readonly #records = new Map<string, StoredRecord>();
+  /** A node watches these while it runs, so that a deletion does not read the records of all earlier ones. */
+  readonly changes: RecordChanges;
 
   constructor(storage: Pick<Storage, "records">) {
     this.#storage = storage;
+    this.changes = new RecordChanges(storage.records, PREFIX);
   }
 
   /** The result of the last `read`. A node reads the tombstones every few seconds, and after its own changes. */
@@ -188,7 +193,11 @@ export class TombstoneStore {
   }
 
   readonly #refresh = coalesce(async () => {
-    const records = await this.#storage.records.list(PREFIX);
+    for (const [key, record] of await this.changes.take(this.#records.keys())) {
+      if (record === undefined) this.#records.delete(key);
+      else this.#records.set(key, record);
+    }
+    const records = [...this.#records.values()];
     const revisions = records.map(({ key, revision }) => `${key} ${revision}`).join();
     if (revisions !== this.#last.revisions) {
       const parsed = new ParsedRecords(records, this.#last.parsed);

@@ -44,7 +44,8 @@ export type WorkerQueryKind =
   | "rehearse"
   | "renewal-obstacles"
   | "replaceable"
-  | "stall";
+  | "stall"
+  | "status";
 
 type StateKind = Exclude<QueryKind, WorkerQueryKind | ReadingKind>;
 
@@ -81,7 +82,6 @@ const ANSWERS: {
     const { incarnation, upTo, upToS, floor } = state.stream;
     return { incarnation, upTo, upToS, floor };
   },
-  status: partitionCounts,
   supervisor: (processor, { actorsMax }) => supervisorNode(processor, actorsMax),
 };
 
@@ -243,7 +243,7 @@ function outdatedReason(actor: Actor): OutdatedReason {
   return upgradeWaitsFor(actor) ?? (agent.suspended === undefined ? "idle" : "suspended");
 }
 
-function partitionCounts(processor: PartitionProcessor): PartitionCounts {
+export function partitionCounts(processor: PartitionProcessor): PartitionCounts {
   const { state } = processor;
   return {
     partition: processor.id,
@@ -251,6 +251,7 @@ function partitionCounts(processor: PartitionProcessor): PartitionCounts {
     frame: processor.frames.committedFrameNo,
     actors: state.actors.size + state.sleepers.count,
     sleepingActors: state.sleepers.count,
+    indexBytes: sum(state.sleepers.index.parts.map(({ pack }) => pack.length)),
     pendingMessages: state.counters.pending,
     deadLetters: state.deadLetters.size,
     turns: state.counters.turns,

@@ -1,5 +1,5 @@
 import { isReading, readAnswer } from "../partition/actor-queries.ts";
-import { answerQuery, type WorkerQueryKind } from "../partition/queries.ts";
+import { answerQuery, partitionCounts, type WorkerQueryKind } from "../partition/queries.ts";
 import type { Query, QueryAnswers } from "../partition/query-protocol.ts";
 import { addressOf } from "../partition/control.ts";
 import type { HostedPartition } from "./hosted-partition.ts";
@@ -42,6 +42,11 @@ const HANDLERS: Handlers = {
   renew: (query, ports, reply) => reply(ports.partition(query.partition).checkpointer.renew(query)),
   "renewal-obstacles": ({ partition }, ports, reply) =>
     reply(ports.partition(partition).checkpointer.renewalObstacles),
+  status: ({ partition }, ports, reply) => {
+    const { processor, upkeep } = ports.partition(partition);
+    const counts = { ...partitionCounts(processor), awakeBytes: upkeep.awakeBytes };
+    processor.frames.afterCommit(() => reply(counts));
+  },
   blobs: ({ partition }, ports, reply) => {
     const { processor, checkpointer } = ports.partition(partition);
     const { blobs } = checkpointer;

@@ -14,9 +14,21 @@ import {
   EFFECT_TIMER_AT_ID,
   EFFECT_TIMER_SET,
 } from "../../message/effects.ts";
-import { FLAG_CANCEL, FLAG_CLIENT, FLAG_WANTS_REPLY } from "../../message/envelope-codes.ts";
+import {
+  FLAG_CANCEL,
+  FLAG_CLIENT,
+  FLAG_TIMER,
+  FLAG_WANTS_REPLY,
+} from "../../message/envelope-codes.ts";
+import { AT_CORRELATION, envelopeParts } from "../../message/envelope.ts";
 import type { Actor } from "../state/actor.ts";
-import { dataRefusal, growthRefusal, type PartitionSize, sizeRefusal } from "../state/quota-use.ts";
+import type { PendingMessage } from "../state/pending-message.ts";
+import {
+  dataRefusal,
+  growthRefusal,
+  type PartitionSize,
+  checkpointRefusal,
+} from "../state/quota-use.ts";
 import { TURN_FAILED, type TurnBatch, type TurnExecutor } from "./turn-batch.ts";
 
 export class StoredGrowth {
@@ -58,7 +70,9 @@ export class StoredGrowth {
     const hasMoreData = state > 0 || (actor.live?.memoryBytes ?? 0) > memoryBytes;
     const refusal =
       (hasMoreData ? dataRefusal(actor.agent) : undefined) ??
-      (state + timers > 0 ? sizeRefusal(actor.agent, this.partition) : undefined);
+      (state + timers > firedBytesOf(actor, batch.messages[i]!)
+        ? checkpointRefusal(actor.agent, this.partition)
+        : undefined);
     if (refusal === undefined) return;
     // The memory was already replaced by the other thread's result and can't be rolled back, so it is dropped.
     if (batch.long[i] !== undefined) this.executor.drop(actor);
@@ -72,6 +86,14 @@ function isExempt(batch: TurnBatch, i: number): boolean {
   const { flags } = batch.handlers[i] ?? message;
   const isSendOfClient = (flags & (FLAG_CLIENT | FLAG_WANTS_REPLY)) === FLAG_CLIENT;
   return isSendOfClient || (message.flags & FLAG_CANCEL) !== 0;
+}
+
+/** Returns the size of the payload that a one-shot timer has freed by firing. Setting that timer again is no growth. */
+function firedBytesOf({ timers }: Actor, { flags, bytes, offset }: PendingMessage): number {
+  if ((flags & FLAG_TIMER) === 0 || timers.has(bytes.readBigUInt64LE(offset + AT_CORRELATION)))
+    return 0;
+  const { content, end } = envelopeParts(bytes, offset);
+  return end - content;
 }
 
 /** Returns how many bytes the effects would add to the actor's key-value state, and how many to the payloads of its timers. */

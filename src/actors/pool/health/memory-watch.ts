@@ -8,9 +8,12 @@
  *     ample ── 90 % ──> scarce ── 100 % ──> full
  *     ample <── 85 % ── scarce <── 95 % ─── full
  *
- * While memory is scarce, workers unload idle actors. While memory is full, the node also refuses new messages.
+ * While memory is scarce, workers unload idle actors. If it stays scarce, the node warns. From 95 % on it is nearly full, and
+ * growth-guard.ts refuses new actors. While memory is full, the node refuses all new messages. That also ends after some time below 100 %,
+ * because memory may never fall to 95 %.
  */
 import type { Logger } from "../../../base/log/log.ts";
+import { MIB } from "../../../base/quantities/units.ts";
 import type { Tasks } from "../../../base/tasks.ts";
 
 type State = "ample" | "scarce" | "full";
@@ -21,9 +24,11 @@ const CHECK_MS = 200;
  * actors.
  */
 const RELIEF_MS = 1000;
+/** Time after which the requests to unload actors have had their effect. */
+const RELIEVED_MS = 3 * RELIEF_MS;
 const SCARCE_FROM = 0.9;
 const SCARCE_TO = 0.85;
-const FULL_TO = 0.95;
+const NEARLY_FULL = 0.95;
 /** A garbage collection is forced when the buffers dropped since the last one exceed this share of `bytesMax`, unless memory use is low (see below). */
 const GARBAGE_SHARE = 0.06;
 /** While memory use is below this share of `bytesMax`, no collection is forced, because V8's own collections can partly run on other threads. */
@@ -38,12 +43,20 @@ export interface MemoryPorts {
   relieve(): void;
   /** Collects the garbage of this thread. */
   collectGarbage(): void;
+  /** Returns the memory that all threads have freed to the system. */
+  trim(): void;
+  /** Called when `isNearlyFull` has changed. */
+  changed(): void;
 }
 
 export class MemoryWatch {
   private readonly ports: MemoryPorts;
   private state: State = "ample";
   private sinceRelief = Infinity;
+  private sinceAmple = 0;
+  /** Time since memory use was last at the limit or above it. */
+  private sinceLimit = Infinity;
+  private usedBytes = 0;
   /** Bytes of the buffers that this thread dropped since the last garbage collection. */
   private droppedBytes = 0;
 
@@ -53,6 +66,18 @@ export class MemoryWatch {
 
   get isFull(): boolean {
     return this.state === "full";
+  }
+
+  get isNearlyFull(): boolean {
+    return this.usedBytes >= this.ports.bytesMax * NEARLY_FULL;
+  }
+
+  /** Set while memory is full, or is still scarce although idle actors were unloaded. */
+  get warning(): string | undefined {
+    if (!this.isFull && this.sinceAmple <= RELIEVED_MS) return undefined;
+    const [used, max] = [this.usedBytes, this.ports.bytesMax].map((n) => Math.round(n / MIB));
+    const state = this.isFull ? "full, so new messages are refused" : "scarce";
+    return `memory is ${state}: the node uses ${used!} MiB, and limits.memoryBytesMax is ${max!} MiB`;
   }
 
   /** Counts the bytes of dropped buffers, so that `check` can force a garbage collection. On a small machine, V8 would collect them too late. */
@@ -66,9 +91,17 @@ export class MemoryWatch {
 
   check(): void {
     const { bytesMax, log } = this.ports;
+    // Trims one check after the relief, when the workers have collected their garbage.
+    if (this.sinceRelief === 0) this.ports.trim();
     const usedBytes = this.ports.usedBytes();
     const before = this.state;
-    this.state = nextState(before, usedBytes / bytesMax);
+    const wasNearlyFull = this.isNearlyFull;
+    this.usedBytes = usedBytes;
+    if (this.isNearlyFull !== wasNearlyFull) this.ports.changed();
+    this.sinceLimit = usedBytes >= bytesMax ? 0 : this.sinceLimit + CHECK_MS;
+    const isRelieved = before === "full" && this.sinceLimit > RELIEVED_MS;
+    this.state = nextState(isRelieved ? "scarce" : before, usedBytes / bytesMax);
+    this.sinceAmple = this.state === "ample" ? 0 : this.sinceAmple + CHECK_MS;
     if ((this.state === "full") !== (before === "full")) {
       if (this.isFull) log.warn({ usedBytes, bytesMax }, "memory is full: refusing new messages");
       else log.info({ usedBytes, bytesMax }, "memory has space again");
@@ -89,7 +122,7 @@ export class MemoryWatch {
 }
 
 function nextState(state: State, share: number): State {
-  if (share >= 1 || (state === "full" && share >= FULL_TO)) return "full";
+  if (share >= 1 || (state === "full" && share >= NEARLY_FULL)) return "full";
   if (share >= SCARCE_FROM || (state !== "ample" && share >= SCARCE_TO)) return "scarce";
   return "ample";
 }

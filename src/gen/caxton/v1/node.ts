@@ -145,7 +145,9 @@ export interface PartitionStatus {
 export interface StorageStatus {
   engine: string;
   directory: string;
+  /** Size of the log. */
   bytes: number;
+  /** Space that the log may use: storage.sizeBytesMax, or less if the disk has less. */
   bytesMax: number;
   fsyncs: number;
   commits: number;
@@ -156,6 +158,10 @@ export interface StorageStatus {
   durability: string;
   /** False if the node can't check that the storage servers are configured that way. */
   durabilityVerified: boolean;
+  /** Size of one copy of the log, the snapshots, the checkpoints, the code and the records. 0 for a node of an earlier release. */
+  totalBytes: number;
+  /** total_bytes plus the free space. 0 if the node can't see the free space of its NATS servers. */
+  totalBytesMax: number;
 }
 
 export interface GetConfigRequest {
@@ -1423,6 +1429,8 @@ function createBaseStorageStatus(): StorageStatus {
     cleanStart: false,
     durability: "",
     durabilityVerified: false,
+    totalBytes: 0,
+    totalBytesMax: 0,
   };
 }
 
@@ -1457,6 +1465,12 @@ export const StorageStatus: MessageFns<StorageStatus> = {
     }
     if (message.durabilityVerified !== false) {
       writer.uint32(80).bool(message.durabilityVerified);
+    }
+    if (message.totalBytes !== 0) {
+      writer.uint32(88).int64(message.totalBytes);
+    }
+    if (message.totalBytesMax !== 0) {
+      writer.uint32(96).int64(message.totalBytesMax);
     }
     return writer;
   },
@@ -1554,6 +1568,22 @@ export const StorageStatus: MessageFns<StorageStatus> = {
             message.durabilityVerified = reader.bool();
             continue;
           }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.totalBytes = longToNumber(reader.int64());
+            continue;
+          }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.totalBytesMax = longToNumber(reader.int64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1581,6 +1611,8 @@ export const StorageStatus: MessageFns<StorageStatus> = {
     message.cleanStart = object.cleanStart ?? false;
     message.durability = object.durability ?? "";
     message.durabilityVerified = object.durabilityVerified ?? false;
+    message.totalBytes = object.totalBytes ?? 0;
+    message.totalBytesMax = object.totalBytesMax ?? 0;
     return message;
   },
 };

@@ -64,7 +64,7 @@ LASTING_EFFECT_KIND_EVENT: LastingEffectKind
 LASTING_EFFECT_KIND_HTTP: LastingEffectKind
 
 class Actor(_message.Message):
-    __slots__ = ("address", "partition", "status", "reason", "turns", "mailbox_messages", "state_keys", "state_bytes", "timers", "attempts", "restarts", "memory_bytes", "frame", "version", "pinned", "upgrade_failure", "restorable_until_ms", "upgrade_waits_for", "turn_frame", "last_active_ms")
+    __slots__ = ("address", "partition", "status", "reason", "turns", "mailbox_messages", "state_keys", "state_bytes", "timers", "attempts", "restarts", "memory_bytes", "frame", "version", "pinned", "upgrade_failure", "restorable_until_ms", "upgrade_waits_for", "turn_frame", "last_active_ms", "incarnation")
     ADDRESS_FIELD_NUMBER: _ClassVar[int]
     PARTITION_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
@@ -85,6 +85,7 @@ class Actor(_message.Message):
     UPGRADE_WAITS_FOR_FIELD_NUMBER: _ClassVar[int]
     TURN_FRAME_FIELD_NUMBER: _ClassVar[int]
     LAST_ACTIVE_MS_FIELD_NUMBER: _ClassVar[int]
+    INCARNATION_FIELD_NUMBER: _ClassVar[int]
     address: str
     partition: int
     status: ActorStatus
@@ -105,7 +106,8 @@ class Actor(_message.Message):
     upgrade_waits_for: str
     turn_frame: int
     last_active_ms: int
-    def __init__(self, address: _Optional[str] = ..., partition: _Optional[int] = ..., status: _Optional[_Union[ActorStatus, str]] = ..., reason: _Optional[str] = ..., turns: _Optional[int] = ..., mailbox_messages: _Optional[int] = ..., state_keys: _Optional[int] = ..., state_bytes: _Optional[int] = ..., timers: _Optional[int] = ..., attempts: _Optional[int] = ..., restarts: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., frame: _Optional[int] = ..., version: _Optional[str] = ..., pinned: bool = ..., upgrade_failure: _Optional[str] = ..., restorable_until_ms: _Optional[int] = ..., upgrade_waits_for: _Optional[str] = ..., turn_frame: _Optional[int] = ..., last_active_ms: _Optional[int] = ...) -> None: ...
+    incarnation: int
+    def __init__(self, address: _Optional[str] = ..., partition: _Optional[int] = ..., status: _Optional[_Union[ActorStatus, str]] = ..., reason: _Optional[str] = ..., turns: _Optional[int] = ..., mailbox_messages: _Optional[int] = ..., state_keys: _Optional[int] = ..., state_bytes: _Optional[int] = ..., timers: _Optional[int] = ..., attempts: _Optional[int] = ..., restarts: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., frame: _Optional[int] = ..., version: _Optional[str] = ..., pinned: bool = ..., upgrade_failure: _Optional[str] = ..., restorable_until_ms: _Optional[int] = ..., upgrade_waits_for: _Optional[str] = ..., turn_frame: _Optional[int] = ..., last_active_ms: _Optional[int] = ..., incarnation: _Optional[int] = ...) -> None: ...
 
 class ListActorsRequest(_message.Message):
     __slots__ = ("namespace", "agent", "status", "page_size", "page_token", "key_prefix", "upgrade_failed", "sorted", "order")
@@ -232,16 +234,18 @@ class ResetActorResponse(_message.Message):
     def __init__(self, actor: _Optional[_Union[Actor, _Mapping]] = ...) -> None: ...
 
 class RevertActorRequest(_message.Message):
-    __slots__ = ("address", "to", "dry_run", "if_turn")
+    __slots__ = ("address", "to", "dry_run", "if_turn", "if_incarnation")
     ADDRESS_FIELD_NUMBER: _ClassVar[int]
     TO_FIELD_NUMBER: _ClassVar[int]
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
     IF_TURN_FIELD_NUMBER: _ClassVar[int]
+    IF_INCARNATION_FIELD_NUMBER: _ClassVar[int]
     address: str
     to: _past_point_pb2.PastPoint
     dry_run: bool
     if_turn: int
-    def __init__(self, address: _Optional[str] = ..., to: _Optional[_Union[_past_point_pb2.PastPoint, _Mapping]] = ..., dry_run: bool = ..., if_turn: _Optional[int] = ...) -> None: ...
+    if_incarnation: int
+    def __init__(self, address: _Optional[str] = ..., to: _Optional[_Union[_past_point_pb2.PastPoint, _Mapping]] = ..., dry_run: bool = ..., if_turn: _Optional[int] = ..., if_incarnation: _Optional[int] = ...) -> None: ...
 
 class RevertActorResponse(_message.Message):
     __slots__ = ("actor", "copied", "duplicate", "newest_turn", "undo_turn", "sends", "events", "http_calls", "replies", "effects", "open_handlers", "open_asks", "undo_at_ms")

@@ -136,6 +136,19 @@ test("an erasure replaces only the blobs that have held the actor", () => {
   expectSameAsLog(driver);
 });
 
+test("packs are emptied slowly while memory is scarce", () => {
+  const driver = withGroups();
+  driver.control({ kind: "delete", actor: at("erased") });
+  driver.settle();
+  renew(driver, "flush", false);
+  driver.handle({ kind: "relieve" });
+  const query = { kind: "renew", partition: 0, name: "renew", replacesPacks: true } as const;
+  for (let asks = 0; asks < 10; asks++) expect(driver.query(query)).toBeUndefined();
+  driver.checkpoint();
+  renew(driver, "renew", true);
+  expect(isStored(driver, "secret")).toBe(false);
+});
+
 test("an erasure spares an actor that was created again, and ends", () => {
   const driver = withGroups();
   driver.control({ kind: "delete", actor: at("erased") });

@@ -1,0 +1,71 @@
+/**
+ * Measures the storage, and decides when its free space is too short for growth.
+ *
+ * Owns the last measurement.
+ * 1. Only the free space refuses anything. `storage.sizeBytesMax` bounds the log, so any amount of blobs may be stored beside it.
+ * 2. The reserve is a share of the whole space. It does not follow the load, and the nodes of a cluster agree on it.
+ * 3. The history counts as free for the refusals, because it is deleted when a write needs its space.
+ * 4. Nothing is refused here without any free space. A write must fail then, because that makes the node unready and moves its partitions.
+ */
+import { GIB, MIB } from "../../../base/quantities/units.ts";
+import type { Storage, StorageSpace } from "../../../storage/index.ts";
+
+/** The smallest reserve is as large as a segment of the embedded log: this share of the log's limit, up to a maximum. */
+const SEGMENT_SHARE = 1 / 8;
+const SEGMENT_BYTES_MAX = 64 * MIB;
+/** Checkpoints and merges of the index write new blobs before they delete old ones, so they need more space as the data grows. */
+const RESERVE_SHARE = 0.05;
+const RESERVE_BYTES_MAX = GIB;
+/** The node warns below this share of the space, or below this many reserves. */
+const SCARCE_SHARE = 0.15;
+const SCARCE_RESERVES = 2;
+/** New actors are accepted again when this many reserves are free. */
+const RECOVERED_RESERVES = 1.25;
+
+const BOUNDS: Readonly<Record<StorageSpace["boundBy"], { name: string; fix: string }>> = {
+  disk: { name: "the disk", fix: "enlarge the disk" },
+  account: { name: "the NATS account", fix: "raise the account's limit" },
+  stream: { name: "the stream of blobs", fix: "raise storage.sizeBytesMax" },
+};
+
+export interface SpacePorts {
+  readonly storage: Pick<Storage, "space">;
+  /** The setting `storage.sizeBytesMax`. */
+  readonly logBytesMax: number;
+  historyBytes(): number;
+}
+
+export class SpaceWatch {
+  /** Undefined until the first measurement has ended. */
+  measured: StorageSpace | undefined;
+  /** Set while space is scarce, which includes all times of refusals. */
+  warning: string | undefined;
+  refusesNewActors = false;
+  /** Set when not even a segment of the log fits, so that the rest is left for asks, which can delete data. */
+  refusesSends = false;
+  readonly #ports: SpacePorts;
+
+  constructor(ports: SpacePorts) {
+    this.#ports = ports;
+  }
+
+  async check(): Promise<void> {
+    const ports = this.#ports;
+    this.measured = await ports.storage.space();
+    const { bytes, bytesFree, boundBy } = this.measured;
+    const spaceBytes = bytes + bytesFree;
+    const segmentBytes = Math.min(SEGMENT_BYTES_MAX, ports.logBytesMax * SEGMENT_SHARE);
+    const shareBytes = Math.min(RESERVE_BYTES_MAX, spaceBytes * RESERVE_SHARE);
+    const reserveBytes = Math.max(segmentBytes, shareBytes);
+    const usableBytes = bytesFree + ports.historyBytes();
+    const reserves = this.refusesNewActors ? RECOVERED_RESERVES : 1;
+    this.refusesNewActors = bytesFree > 0 && usableBytes < reserves * reserveBytes;
+    this.refusesSends = this.refusesNewActors && usableBytes < segmentBytes;
+    const scarceBytes = Math.max(SCARCE_RESERVES * reserveBytes, spaceBytes * SCARCE_SHARE);
+    const { name, fix } = BOUNDS[boundBy];
+    this.warning =
+      bytesFree < scarceBytes
+        ? `${name} has ${Math.floor(bytesFree / MIB)} MiB free, and the node needs ${Math.ceil(reserveBytes / MIB)} MiB in reserve: delete data, or ${fix}`
+        : undefined;
+  }
+}

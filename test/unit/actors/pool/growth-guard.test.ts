@@ -1,0 +1,75 @@
+/** The decisions when to warn, and when to refuse growth. test/integration/shortages.test.ts has real disks and memory. */
+import { pino } from "pino";
+import { expect, test } from "vitest";
+import type { GrowthRefusals } from "../../../../src/actors/partition/state/growth-refusals.ts";
+import { GrowthGuard } from "../../../../src/actors/pool/index.ts";
+import { loadConfig } from "../../../../src/base/config/config.ts";
+import { GIB, MIB } from "../../../../src/base/quantities/units.ts";
+
+class Scene {
+  readonly space = { bytes: 0, bytesFree: Infinity, boundBy: "disk" as const };
+  readonly memory = { isFull: false, isNearlyFull: false, warning: undefined };
+  historyBytes = 0;
+  refusals: GrowthRefusals = {};
+  readonly guard = new GrowthGuard({
+    config: loadConfig({}),
+    log: pino({ enabled: false }),
+    storage: { space: async () => this.space },
+    memory: this.memory,
+    historyBytes: () => this.historyBytes,
+    announce: (refusals) => (this.refusals = refusals),
+  });
+
+  /** Returns the state after each of the measurements. */
+  async statesAt(...mibFree: number[]): Promise<string[]> {
+    const states: string[] = [];
+    for (const mib of mibFree) {
+      this.space.bytesFree = mib * MIB;
+      await this.guard.checkStorage();
+      if (this.refusals.durableSend) states.push("no sends");
+      else if (this.refusals.newDurableActor) states.push("no actors");
+      else states.push(this.guard.shortages.isStorageScarce ? "warns" : "fine");
+    }
+    return states;
+  }
+}
+
+test("warns before it refuses, and allows new actors again only with some space to spare", async () => {
+  const states = ["fine", "warns", "warns", "no sends", "no actors", "warns"];
+  expect(await new Scene().statesAt(129, 127, 65, 63, 79, 81)).toEqual(states);
+});
+
+test("keeps a share of the space in reserve, and refuses sends only at the very end", async () => {
+  const scene = new Scene();
+  scene.space.bytes = 9500 * MIB;
+  const states = ["warns", "no actors", "no actors", "no sends"];
+  expect(await scene.statesAt(501, 499, 65, 63)).toEqual(states);
+});
+
+test("refuses nothing because more than storage.sizeBytesMax is stored", async () => {
+  const scene = new Scene();
+  scene.space.bytes = 100 * GIB;
+  const states = ["fine", "fine", "warns", "no actors"];
+  expect(await scene.statesAt(Infinity, 20 * 1024, 1025, 1023)).toEqual(states);
+});
+
+test("refuses nothing for the sake of the history", async () => {
+  const scene = new Scene();
+  scene.historyBytes = 40 * MIB;
+  expect(await scene.statesAt(40, 20)).toEqual(["warns", "no sends"]);
+});
+
+test("leaves the refusals to the failing writes when no space is free", async () => {
+  expect(await new Scene().statesAt(1, 0, 1)).toEqual(["no sends", "warns", "no sends"]);
+});
+
+test("refuses only new actors while memory is nearly full", () => {
+  const scene = new Scene();
+  scene.memory.isNearlyFull = true;
+  scene.guard.update();
+  expect(scene.refusals).toEqual({ newActor: expect.objectContaining({ code: "MEMORY_FULL" }) });
+  expect(scene.guard.shortages.refusesGrowth).toBe(true);
+  scene.memory.isNearlyFull = false;
+  scene.guard.update();
+  expect(scene.refusals).toEqual({});
+});
