@@ -90,7 +90,12 @@ test("counts blobs beyond the limit of the log, also after a restart, and refuse
   expect(await ask(node, "default/probe/new", "put more a")).toBe("ok");
   const metrics = await metricsOf(node);
   expect(metrics).toMatchObject({ growth_refused: 0, storage_scarce: 0 });
-  expect(metrics["storage_total_bytes"]).toBeGreaterThan(2 * logBytesMax);
+  expect(metrics["storage_bytes"]).toBeGreaterThan(2 * logBytesMax);
+  // The alerts of earlier releases read this quotient, and must not fire because more is counted.
+  expect(metrics["storage_bytes"]! / metrics["storage_bytes_max"]!).toBeLessThan(0.85);
+  expect(metrics["storage_bytes"]! / metrics["storage_bytes_max"]!).toBeGreaterThanOrEqual(
+    (0.999 * metrics["storage_log_bytes"]!) / logBytesMax,
+  );
   expect(metrics["actor_wakes_total"]).toBeGreaterThan(0);
   expect(metrics["sleeper_index_bytes"]).toBeGreaterThan(0);
 });
@@ -176,9 +181,7 @@ test("refuses growth near the limit of the NATS account, and lets stored sends w
   expect(await ask(node, ONE, "get sent")).toBe("none");
   limit("-1");
   await expect.poll(() => ask(node, ONE, "get sent"), SOON).toBe("a");
-  await expect
-    .poll(() => metricsOf(node), SOON)
-    .toMatchObject({ storage_total_bytes_max: Infinity, warnings: 0 });
+  await expect.poll(() => metricsOf(node), SOON).toMatchObject({ warnings: 0 });
   expect((await statusOf(node)).storage!.totalBytesMax).toBe(0);
 });
 

@@ -357,16 +357,6 @@ const KERNEL_METRICS: readonly ReadMetric<NodeStatus>[] = [
     read: (s) => s.storage.fsyncs,
   },
   {
-    name: "caxton_storage_bytes",
-    help: "Disk space that the log uses. See also caxton_storage_total_bytes.",
-    read: (s) => s.storage.bytes,
-  },
-  {
-    name: "caxton_storage_bytes_max",
-    help: "Disk space that the log may use: storage.sizeBytesMax, or the free space of the file system if that is less.",
-    read: (s) => s.storage.bytesMax,
-  },
-  {
     name: "caxton_history_bytes",
     help: "Size of the history that the node keeps for its partitions.",
     read: (s) => s.history?.bytes,

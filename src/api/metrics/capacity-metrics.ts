@@ -2,16 +2,38 @@
 import type { NodeStatus } from "../../actors/contract/index.ts";
 import type { ReadMetric } from "./read-metric.ts";
 
+/** The total is measured less often than the log, so it may lag behind. */
+function storedBytesOf({ storage }: NodeStatus): number {
+  return Math.max(storage.bytes, storage.totalBytes ?? 0);
+}
+
+/** Users' alerts divide by this value, so the quotient must be that of the nearer limit: the log's, or the disk's. */
+function storedBytesMaxOf(status: NodeStatus): number {
+  const { bytes, bytesMax, totalBytesMax = 0 } = status.storage;
+  const byLog = bytes === 0 ? Infinity : Math.round((bytesMax * storedBytesOf(status)) / bytes);
+  return Math.min(byLog, totalBytesMax || Infinity);
+}
+
 export const CAPACITY_METRICS: readonly ReadMetric<NodeStatus>[] = [
   {
-    name: "caxton_storage_total_bytes",
-    help: "Size of one copy of the log, the snapshots, the checkpoints, the code and the records.",
-    read: (s) => s.storage.totalBytes,
+    name: "caxton_storage_bytes",
+    help: "Used disk space: one copy of the log, the snapshots, the checkpoints, the code and the records.",
+    read: storedBytesOf,
   },
   {
-    name: "caxton_storage_total_bytes_max",
-    help: "caxton_storage_total_bytes plus the free space of the disk, the NATS account or the stream of blobs. +Inf if the node knows none of them.",
-    read: (s) => (s.storage.totalBytesMax === 0 ? Infinity : s.storage.totalBytesMax),
+    name: "caxton_storage_bytes_max",
+    help: "The value of caxton_storage_bytes at which the log or the disk is full, if all parts grow in proportion.",
+    read: storedBytesMaxOf,
+  },
+  {
+    name: "caxton_storage_log_bytes",
+    help: "Disk space that the log uses.",
+    read: (s) => s.storage.bytes,
+  },
+  {
+    name: "caxton_storage_log_bytes_max",
+    help: "Disk space that the log may use: storage.sizeBytesMax, or the free space of the file system if that is less.",
+    read: (s) => s.storage.bytesMax,
   },
   {
     name: "caxton_storage_scarce",
