@@ -89,6 +89,18 @@ export const sleepers = {
   },
 } as const;
 
+export const standbys = {
+  actors: { type: "number", default: 10_000, describe: "actors that get one message" },
+  bytes: {
+    type: "number",
+    default: 3000,
+    describe: "key-value state of each; from 4096 they sleep early",
+  },
+  idleMs: { type: "number", default: 3_600_000, describe: "time after which they may sleep" },
+  intervalMs: { type: "number", default: 2000, describe: "time between checkpoints" },
+  rounds: { type: "number", default: 8, describe: "measured checkpoints of each partition" },
+} as const;
+
 export const soak = {
   seconds: { type: "number", default: 600, describe: "duration of the measurement" },
   actors: { type: "number", default: 1000 },

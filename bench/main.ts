@@ -31,6 +31,7 @@ import { retrieval } from "./scenarios/retrieval.ts";
 import { sizing } from "./scenarios/sizing.ts";
 import { sleepers } from "./scenarios/sleepers.ts";
 import { soak } from "./scenarios/soak.ts";
+import { standbys } from "./scenarios/standbys.ts";
 import { tellDurable } from "./scenarios/tell-durable.ts";
 import { tellEphemeral } from "./scenarios/tell-ephemeral.ts";
 import { tellHalfLoad } from "./scenarios/tell-half-load.ts";
@@ -136,6 +137,13 @@ const SCENARIOS = [
     "a node with many idle actors, and with few",
     flags.sleepers,
     sleepers,
+    "shared",
+  ),
+  scenario(
+    "standbys",
+    "what standbys read beside large checkpoints",
+    flags.standbys,
+    standbys,
     "shared",
   ),
   scenario("upgrade", "actors keep their variables under new code", flags.upgrade, upgrade),

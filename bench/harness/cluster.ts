@@ -34,12 +34,16 @@ export class BenchCluster {
   }
 
   /** Starts an empty cluster. Resolves when all nodes have partitions and all partitions work. */
-  static async start(directory: string, nodes: number): Promise<BenchCluster> {
+  static async start(
+    directory: string,
+    nodes: number,
+    settings: readonly string[] = [],
+  ): Promise<BenchCluster> {
     if (process.env["CAXTON_STORAGE_NATS_SERVERS"] === undefined) {
       throw new Error("takes --storage jetstream or jetstream-fast");
     }
     await emptyStorage();
-    return BenchCluster.open(directory, nodes, []);
+    return BenchCluster.open(directory, nodes, settings);
   }
 
   /** Like `start`, but keeps the data that an earlier server has left in NATS. */

@@ -24,6 +24,12 @@ export function ownMemoryMbOf(pid: number): number {
   return (kb("Pss_Anon") + kb("Pss_Shmem")) / 1024;
 }
 
+/** Returns the bytes that the process has read from files and sockets. */
+export function readBytesOf(pid: number): number {
+  if (process.platform !== "linux") return NaN;
+  return Number(/^rchar: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, "latin1"))![1]);
+}
+
 function cpuSecondsIn(path: string): number {
   if (process.platform !== "linux") return NaN;
   const fields = readFileSync(path, "latin1");

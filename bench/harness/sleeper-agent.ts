@@ -62,8 +62,13 @@ export class SleeperAgent {
     return performance.now() - start;
   }
 
-  /** Creates the sleepers on a node without actors. A second agent sends the messages, because the first may be suspended. */
-  async fill(client: CaxtonClient, sleepers: number, say: (text: string) => void): Promise<void> {
+  /** Creates the sleepers on nodes without actors, given a client of each. A second agent sends the messages, because the first may be suspended. */
+  async fill(
+    nodes: readonly CaxtonClient[],
+    sleepers: number,
+    say: (text: string) => void,
+  ): Promise<void> {
+    const client = nodes[0]!;
     await this.deploy(client, 1);
     await this.deploy(client, 1, "spawner");
     if (this.#isSuspended) await client.agents.suspendAgent(AGENT);
@@ -73,7 +78,7 @@ export class SleeperAgent {
       const to = Math.min(sleepers, from + batch);
       await client.ask("default/spawner", `${PREFIX} ${from} ${to}`, { performative: "propagate" });
       const due = to === sleepers ? to : to - BATCHES_IN_FLIGHT * batch;
-      await countReaches(() => this.#created(client), due, "sleepers were created");
+      await countReaches(() => this.#created(nodes), due, "sleepers were created");
       if (performance.now() - saidAtMs < PROGRESS_MS) continue;
       saidAtMs = performance.now();
       say(`created ${to} of ${sleepers} sleepers`);
@@ -105,8 +110,9 @@ export class SleeperAgent {
   }
 
   /** Returns the number of sleepers that have handled their message, or have received it if the agent is suspended. */
-  async #created(client: CaxtonClient): Promise<number> {
-    const { partitions } = (await client.node.getStatus({})).status!;
+  async #created(nodes: readonly CaxtonClient[]): Promise<number> {
+    const answers = await Promise.all(nodes.map(({ node }) => node.getStatus({})));
+    const partitions = answers.flatMap(({ status }) => status!.partitions);
     // Starts at -1, because the spawner is an actor too.
     return partitions.reduce(
       (sum, { actors, pendingMessages }) =>

@@ -116,7 +116,7 @@ class SleepersRun {
     const unload = [`snapshots.idleMs=${IDLE_MS}`];
     await this.#withNode("filling", unload, async ({ server, wire, client }) => {
       await deployCounter(wire, "small");
-      await this.#agent.fill(client, this.#sleepers, say);
+      await this.#agent.fill([client], this.#sleepers, say);
       if (kill) await server.kill();
     });
     return this.#withNode("falling asleep", unload, async ({ server, wire, startSeconds }) => {

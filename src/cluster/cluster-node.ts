@@ -318,7 +318,7 @@ export class ClusterNode implements Cluster {
       this.#cutLinks.check(this.#members.alive(nowMs), nowMs);
     }
     if (nowMs >= this.#probeAtMs) void this.#probe(leadership, nowMs);
-    this.#host.partitions.follow(TICK_MS / FOLLOW_MS);
+    this.#host.partitions.follow(TICK_MS / FOLLOW_MS, this.#members.likelyToMove(nowMs));
     this.#noteLiving(nowMs);
     if (leadership.isLeader && this.#placer.isDue(nowMs)) {
       void leadership.adjustVoters(this.#members.electorate(nowMs));

@@ -1,6 +1,6 @@
 /**
  * Reads a partition's newest checkpoint and the later log frames from storage, and passes them to the partition's
- * worker. A standby keeps reading while the partition's owner writes.
+ * worker. A standby keeps reading while the partition's owner writes, also past newer checkpoints.
  */
 import { namesRevision } from "../../storage/frame-entries.ts";
 import type { Storage } from "../../storage/index.ts";
@@ -35,6 +35,8 @@ export class PartitionReader {
   private end = 0;
   private lastRead: Promise<void> = Promise.resolve();
   private failure: CaxtonError | undefined;
+  /** Whether a standby has read past a newer checkpoint than its own. Its state may then reference deleted blobs and frames, and erased data. */
+  isOutdated = false;
 
   /** `isStandby` is true if the partition has an owner on another node, and is not taken over yet. */
   constructor(partition: number, isStandby: boolean, ports: ReaderPorts) {
@@ -54,9 +56,10 @@ export class PartitionReader {
     return read;
   }
 
-  /** Tells the worker that no more frames follow. */
+  /** Tells the worker that no more frames follow. Throws PartitionContended if the state is outdated, because an owner must not use it. */
   finish(): void {
     const { partition, ports } = this;
+    if (this.isOutdated) throw new PartitionContended(partition);
     this.give({ kind: "log-end", partition, clocksAheadMs: ports.clocksAheadMs() }, []);
   }
 
@@ -120,7 +123,8 @@ export class PartitionReader {
           this.give(module, []);
       // Each scanned frame has a buffer of its own, so it can be transferred.
       const buffers = frames.map(({ frame }) => frame.buffer as ArrayBuffer);
-      this.give({ kind: "frames", partition, frames, isStandby }, buffers);
+      const { isOutdated } = this;
+      this.give({ kind: "frames", partition, frames, isStandby, isOutdated }, buffers);
       frames = [];
       bytes = 0;
       hasRevisions = false;
@@ -132,14 +136,14 @@ export class PartitionReader {
       // damaged, and the worker's recovery reports this.
       const isContended =
         finding === "hole" ? (await log.lastSequence(partition)) !== end : finding !== "follows";
-      // Before it starts over, a standby applies the frame that references the new checkpoint, because that frame has the digest of the owner's state.
-      const hasDigest = isStandby && finding === "checkpoint";
-      if (isContended && !hasDigest) throw new PartitionContended(partition);
+      const passesCheckpoint = isStandby && finding === "checkpoint";
+      if (isContended && !passesCheckpoint) throw new PartitionContended(partition);
+      this.isOutdated ||= passesCheckpoint;
       frames.push({ sequence, frame });
       bytes += frame.length;
       hasRevisions ||= namesRevision(asBuffer(frame));
-      if (bytes > BATCH_BYTES || hasDigest) await flush();
-      if (hasDigest) throw new PartitionContended(partition);
+      // Ends the batch at a checkpoint, so that the worker applies no further frames to a state that it then discards.
+      if (bytes > BATCH_BYTES || passesCheckpoint) await flush();
     }
     await flush();
   }

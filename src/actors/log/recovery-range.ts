@@ -3,8 +3,8 @@
  * frames, trim the log and delete blobs during the recovery.
  *
  * 1. If a frame is missing, the log was trimmed after the checkpoint was found, or the log is damaged.
- * 2. If there is a newer checkpoint, the recovery must start again, even if it has read all frames. The other node
- *    deletes the blobs of the older checkpoint.
+ * 2. If there is a newer checkpoint, the recovery must start again before it opens the partition, even if it has read all frames.
+ *    The other node deletes the blobs of the older checkpoint.
  * 3. Frames up to `end` may reference newer checkpoints without causing a restart, because `caxton cluster recover` has discarded those checkpoints.
  */
 import { asBuffer } from "../../base/bytes.ts";
@@ -16,7 +16,7 @@ export type RangeFinding = "follows" | "hole" | "checkpoint";
 export class RecoveryRange {
   /** Sequence of the frame that must come next. */
   next: number;
-  private readonly checkpointFrameNo: number;
+  private checkpointFrameNo: number;
   private readonly end: number;
 
   /**
@@ -33,7 +33,9 @@ export class RecoveryRange {
     if (sequence !== this.next) return "hole";
     if (this.next++ <= this.end) return "follows";
     const header = readFrameHeader(asBuffer(frame));
-    const isValid = !isSuperseded(header, sequence);
-    return isValid && header.checkpointFrameNo > this.checkpointFrameNo ? "checkpoint" : "follows";
+    if (isSuperseded(header, sequence) || header.checkpointFrameNo <= this.checkpointFrameNo)
+      return "follows";
+    this.checkpointFrameNo = header.checkpointFrameNo;
+    return "checkpoint";
   }
 }

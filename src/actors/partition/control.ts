@@ -37,7 +37,13 @@ type ControlOfKind =
   /** Written when the settings of the partition's owner differ from the settings last recorded in the log. */
   | { readonly kind: "settings"; readonly settings: StateSettings }
   /** Has the digest of the owner's state at this entry. Precedes the entry of each checkpoint, and changes no state. */
-  | { readonly kind: "digest"; readonly digest: StateDigest; readonly sleepersUpTo?: number }
+  | {
+      readonly kind: "digest";
+      readonly digest: StateDigest;
+      readonly sleepersUpTo?: number;
+      /** Size of the checkpoint. Earlier releases neither write nor read it. */
+      readonly checkpointBytes?: number;
+    }
   | SkipLost
   | NamespacesControl
   | { readonly kind: "remove"; readonly agent: string }

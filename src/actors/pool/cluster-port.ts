@@ -75,8 +75,11 @@ export interface HostedPartitions {
     /** Like `settled`, but returns undefined if the partition is open. Callers that wait continue in the order in which they called. */
     untilOpen(): Promise<void> | undefined;
   };
-  /** Reads the new frames of some of the partitions for which this node is a standby. `share` is the fraction of them to read. Called regularly. */
-  follow(share: number): void;
+  /**
+   * Reads the new frames of some of the partitions for which this node is a standby. `share` is the fraction of them to read. The standbys
+   * of `likelyToMove` also load the newest checkpoint if they lack it. Called regularly.
+   */
+  follow(share: number, likelyToMove: readonly number[]): void;
   summary(): PartitionSummary;
   /** Resolves when all partitions that this node owns are recovered, with their log ends. */
   logEnds(): Promise<LogEnd[]>;

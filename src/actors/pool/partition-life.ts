@@ -14,7 +14,8 @@
  * 1. The result of asynchronous work is ignored if the phase in which the work began has ended.
  * 2. A recovery starts from scratch if another node has written to the partition meanwhile, or if the worker has crashed.
  *    The worker discards the partition first, so data that was read for one recovery is never used in another.
- * 3. `closing` ends when the outcome of the partition's last append is known.
+ * 3. A standby reads on past newer checkpoints, but an owner's state is always recovered from the newest one.
+ * 4. `closing` ends when the outcome of the partition's last append is known.
  */
 import { invariant } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
@@ -234,6 +235,14 @@ export class PartitionLife {
     });
   }
 
+  /** Lets an outdated standby load the newest checkpoint now, so that a takeover need not wait for that. */
+  expectTakeover(): void {
+    const phase = this.#phase;
+    if (phase.kind !== "following" || !phase.copy.reader.isOutdated) return;
+    this.#close();
+    void this.settled().then(() => this.isStandby && this.follow());
+  }
+
   // --- Messages of the worker, and failures -------------------------------------------------------------
 
   recovered(recovered: PartitionRecovered): void {
@@ -259,6 +268,11 @@ export class PartitionLife {
 
   recoveryFailed({ code, reason }: RecoveryFailed): void {
     if (this.#phase.kind !== "closing") this.#failed(new CaxtonError(code, reason));
+  }
+
+  /** Called when a standby should load the newest checkpoint instead of reading on. */
+  outgrown(): void {
+    if (this.#phase.kind === "following") this.#close();
   }
 
   /** Called when the worker has asked for a missing blob, before it gets the answer. Restarts a recovery whose checkpoint may have been replaced. */
@@ -371,6 +385,8 @@ export class PartitionLife {
     this.#after(ready, (worker) => {
       this.#recover(copy ?? this.#copyOn(worker, false), copy === undefined);
     });
+    // Discards an outdated state at once, which only saves time: its reader would refuse to finish.
+    if (copy?.reader.isOutdated === true) this.#close();
   }
 
   #recover(copy: Copy, isFromScratch: boolean): void {

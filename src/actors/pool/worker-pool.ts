@@ -128,7 +128,8 @@ export class WorkerPool implements HostedPartitions {
     return this.#lives[id]!;
   }
 
-  follow(share: number): void {
+  follow(share: number, likelyToMove: readonly number[]): void {
+    for (const id of likelyToMove) this.partition(id).expectTakeover();
     this.#standbys.read(share);
   }
 
@@ -283,6 +284,9 @@ export class WorkerPool implements HostedPartitions {
         return;
       case "recovery-failed":
         this.partition(message.partition).recoveryFailed(message);
+        return;
+      case "outgrown":
+        this.partition(message.partition).outgrown();
         return;
       case "opened":
         this.partition(message.partition).opened();

@@ -16,6 +16,8 @@ export type FromWorker =
   | RecoveryFailed
   /** Reports that a standby's state differs from the digest that the owner has logged. */
   | { readonly kind: "diverged"; readonly reason: string }
+  /** Asks that a standby starts again from the newest checkpoint. The worker ignores further frames until `close`. */
+  | { readonly kind: "outgrown"; readonly partition: number }
   /** Reports that data of sleeping actors can't be read. */
   | { readonly kind: "damaged"; readonly reason: string }
   /** Answer to `open`, sent when the partition's epoch frame is durable. */

@@ -8,6 +8,7 @@ import type { PartitionPorts } from "../partition/processor.ts";
 import { IndexCache } from "../partition/state/index/index-cache.ts";
 import { Readings, Unreadable } from "../partition/state/index/reading.ts";
 import type { TurnExecutor } from "../partition/turns/turn-batch.ts";
+import { isOutgrown } from "./outgrown-standby.ts";
 import type { Replayer } from "./replayer.ts";
 import type { Post } from "./shard-output.ts";
 import type { WorkerStart } from "./worker-protocol.ts";
@@ -29,12 +30,14 @@ interface Running {
   readonly readings: Readings;
   /** The first step waits until the sleepers that its frames wake are read. */
   readonly steps: Queue<RecoveryStep>;
+  /** Value of `counters.grownBytes` after the checkpoint was loaded. */
+  grownBytesAtBase: number;
 }
 
 export class Recoveries {
   readonly #start: WorkerStart;
   readonly #ports: RecoveriesPorts;
-  /** Unfinished recoveries, by partition. After a recovery has failed, its value is undefined until the partition is closed. */
+  /** Unfinished recoveries, by partition. After a recovery has failed or is outgrown, its value is undefined until the partition is closed. */
   readonly #recoveries = new Map<number, Running | undefined>();
   readonly #cache: IndexCache;
 
@@ -62,13 +65,14 @@ export class Recoveries {
     const { recovery, steps } = running;
     try {
       for (let step = steps.peek(); step !== undefined; steps.shift(), step = steps.peek()) {
-        if (step.kind !== "frames" && this.#recoveries.get(partition) !== running) return;
+        if (this.#recoveries.get(partition) !== running) return;
         if (step.kind === "checkpoint") {
           recovery.begin(step.sha256, asBuffer(step.content, step.bytes));
+          running.grownBytesAtBase = recovery.state.counters.grownBytes;
         } else if (step.kind === "log-end") {
           this.#ports.finished(recovery, step.clocksAheadMs);
           this.#recoveries.delete(partition);
-        } else if (this.#readWakes(partition, running, step)) this.#apply(recovery, step);
+        } else if (this.#readWakes(partition, running, step)) this.#apply(running, step);
         else return;
       }
     } catch (error) {
@@ -102,14 +106,10 @@ export class Recoveries {
   }
 
   close(partition: number): void {
-    // Frees the turn index without waiting for the garbage collector, because closing is frequent: a standby restarts its recovery after each checkpoint.
     const running = this.#recoveries.get(partition);
-    const next = running?.steps.peek();
-    // A standby is closed right after it gets the frame with the owner's digest. So it still applies the frames that wait for their sleepers.
-    if (next?.kind !== "frames" || !next.isStandby) {
-      running?.recovery.state.actors.forgetTurns(Infinity);
-      running?.readings.close();
-    }
+    // Frees the turn index without waiting for the garbage collector, because the standby of a busy partition restarts after each checkpoint.
+    running?.recovery.state.actors.forgetTurns(Infinity);
+    running?.readings.close();
     this.#recoveries.delete(partition);
   }
 
@@ -120,20 +120,31 @@ export class Recoveries {
     recovery.state.local.mapTrace = (...trace) => executor.mapTrace(...trace);
     recovery.state.sleepers.index.cache = this.#cache;
     const readings = new Readings((part, done) => this.#ports.fetch(id, part, done));
-    this.#recoveries.set(id, { recovery, readings, steps: new Queue() });
+    this.#recoveries.set(id, { recovery, readings, steps: new Queue(), grownBytesAtBase: 0 });
   }
 
-  #apply(recovery: PartitionRecovery, { partition, frames, isStandby }: LoadFrames): void {
+  #apply(running: Running, { partition, frames, isStandby, isOutdated }: LoadFrames): void {
+    const { recovery, grownBytesAtBase } = running;
     const { replayer, post } = this.#ports;
     // Only standbys compare their state with the logged digests. The check would delay an owner's start, and an owner has no better state to use.
     if (isStandby) recovery.onDivergence ??= (reason) => post({ kind: "diverged", reason }, []);
     for (const { sequence, frame } of frames) {
       recovery.apply(sequence, asBuffer(frame));
-      if (this.#recoveries.get(partition)?.recovery !== recovery) continue;
       replayer.frames.add(partition, sequence, asBuffer(frame));
       if (!isStandby) continue;
       replayer.frames.release(partition);
       freeBytes(frame);
     }
+    if (isOutdated !== true) return;
+    const sizes = {
+      baseBytes: recovery.base.checkpoint?.blobs[0]![1] ?? 0,
+      logBytes: recovery.base.logBytes,
+      grownBytes: recovery.state.counters.grownBytes - grownBytesAtBase,
+      newestBytes: recovery.newestCheckpointBytes,
+    };
+    if (!isOutgrown(sizes, this.#start.partitions)) return;
+    this.close(partition);
+    this.#recoveries.set(partition, undefined);
+    post({ kind: "outgrown", partition }, []);
   }
 }

@@ -75,6 +75,8 @@ export interface LoadFrames {
   readonly frames: readonly { readonly sequence: number; readonly frame: Uint8Array }[];
   /** Whether this node is a standby. A standby caches no frames for actor replays, because it may be a long time until it becomes the owner. */
   readonly isStandby: boolean;
+  /** Whether the standby has read past a newer checkpoint than its own. The worker may then answer with `outgrown`. */
+  readonly isOutdated?: boolean;
 }
 
 /** Tells the worker that no more frames follow. The worker answers with `recovered`. */

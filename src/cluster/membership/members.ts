@@ -12,6 +12,8 @@ import type { Electorate } from "./next-voters.ts";
 
 export const REPORT_MS = 150;
 const DEAD_MS = 900;
+/** Silence after which standbys prepare to take over a node's partitions. */
+const OVERDUE_MS = 2.5 * REPORT_MS;
 /** Maximum silence of a living node that has been slow before. */
 const SLOW_DEAD_MS_MAX = 4 * DEAD_MS;
 /** Time after which a node that was slow counts as quick again. */
@@ -145,6 +147,15 @@ export class Members {
 
   alive(nowMs: number): NodeReport[] {
     return this.all(nowMs).filter(({ isAlive }) => isAlive);
+  }
+
+  /** Returns the partitions that are open on nodes that are draining, or whose reports are overdue. */
+  likelyToMove(nowMs: number): number[] {
+    return [...this.members.values()].flatMap(({ report, heardMs }) => {
+      const silenceMs = nowMs - heardMs;
+      if (silenceMs > SLOW_DEAD_MS_MAX) return [];
+      return report.isDraining || silenceMs > OVERDUE_MS ? report.open.map(([id]) => id) : [];
+    });
   }
 
   electorate(nowMs: number): Electorate {

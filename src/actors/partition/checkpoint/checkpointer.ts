@@ -331,7 +331,8 @@ export class Checkpointer {
       this.limitSize(length);
       this.ports.store(bytes, (sha256) => {
         const stored = durableCheckpoint({ ...captured, sha256, length }, packs.keys(), revisions);
-        frames.checkpoint({ stateFrameNo: log.lastFrameNo, sha256 }, this.logDigest, () => {
+        const logDigest = (): void => this.logDigest(length);
+        frames.checkpoint({ stateFrameNo: log.lastFrameNo, sha256 }, logDigest, () => {
           const revisionsBefore = state.revisions.ids;
           this.done(packs, { ...stored, logBytesBefore, revisionsBefore }, unused);
         });
@@ -340,13 +341,15 @@ export class Checkpointer {
     this.copyState({ kind: "copying-state", content, copied });
   }
 
-  private readonly logDigest = (): void => {
+  private logDigest(checkpointBytes: number): void {
     if (!supports(this.state.clusterVersion, "stateDigests")) return;
     const { newestSeq } = this.state.sleepers;
     const digest = digestOf(this.state, newestSeq);
     const bound = newestSeq < 0 ? {} : { sleepersUpTo: newestSeq };
-    this.frames.writer.control(encodeControl({ kind: "digest", digest, ...bound }));
-  };
+    this.frames.writer.control(
+      encodeControl({ kind: "digest", digest, ...bound, checkpointBytes }),
+    );
+  }
 
   private copyState(phase: Extract<Phase, { kind: "copying-state" }>): void {
     const bytes = phase.content.copy(STATE_BYTES_PER_STEP);

@@ -91,6 +91,8 @@ export class PartitionRecovery implements EntryVisitor {
   private readonly entries = { all: 0, neutral: 0 };
   /** The checkpoint from which the recovery began, and the size of the frames that were applied to it. */
   readonly base: { checkpoint?: DurableCheckpoint; logBytes: number } = { logBytes: 0 };
+  /** Size of the newest checkpoint according to its digest entry. 0 if it is unknown, or if this state can't be compared with digests. */
+  newestCheckpointBytes = 0;
 
   constructor(identity: PartitionIdentity, revision: (id: number) => AgentRevision) {
     this.state = new PartitionState(identity);
@@ -350,6 +352,7 @@ export class PartitionRecovery implements EntryVisitor {
     const control = decodeControl(json);
     if (control.kind === "digest") {
       this.entries.neutral++;
+      this.newestCheckpointBytes = this.hasUnloggedChanges ? 0 : (control.checkpointBytes ?? 0);
       this.compare(control);
     }
     const isOld = !supports(state.clusterVersion, "loggedLimits");
