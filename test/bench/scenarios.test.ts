@@ -199,6 +199,13 @@ test("verifies the backlog of sleepers after a kill and a takeover", async () =>
   await expect(bench(...flags)).rejects.toThrow(/needs --storage/);
 });
 
+test("measures what standbys read, and a takeover", async () => {
+  const flags = ["--actors", "300", "--interval-ms", "250", "--rounds", "4"];
+  const report = await bench("standbys", ...flags, "--storage", "jetstream-fast");
+  expectFigures(report, ["read_bytes_per_round", "written_bytes_per_round", "takeover_ms"]);
+  expect(report.figures["verified_actors"]).toBe(300);
+});
+
 test("our side of a comparison with a peer, which is fetched for that alone", async () => {
   const options = { directory, seconds: 0.05, nats: [], say: () => {} };
   const data = join(directory, "counters");

@@ -124,6 +124,23 @@ export const SCENARIOS: readonly Scenario[] = [
     branches: ["node drained"],
   },
   {
+    name: "standbys that read on while their checkpoints are deleted",
+    swarm: {
+      ...{ ...CLUSTER, ...faults("kills", "moves"), ...MANY_CHECKPOINTS },
+      ...{ loadAtMs: 2000, faultEveryMs: 800, keys: 20, requests: 40 },
+    },
+    branches: [
+      "standby outgrown",
+      "outdated standby expected a takeover",
+      "outdated standby became the owner",
+    ],
+  },
+  {
+    name: "deletions of actors",
+    swarm: { ...PLAIN, hasDeletions: true },
+    branches: ["actor deleted", "client told that the actor was deleted"],
+  },
+  {
     name: "kills during reverts",
     swarm: {
       ...PLAIN,

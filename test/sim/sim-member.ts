@@ -87,6 +87,12 @@ export class SimMember {
         node.after(0, () => this.reconcile(partition));
       before = open;
     });
+    const follow = ports.pool.follow.bind(ports.pool);
+    ports.pool.follow = (share, likelyToMove) => {
+      if (likelyToMove.some((id) => ports.pool.partition(id).isOutdated))
+        ports.coverage.hit("outdated standby expected a takeover");
+      follow(share, likelyToMove);
+    };
     this.requests = new RoutedRequests({
       ...ports,
       partitions: swarm.partitions,
@@ -175,6 +181,7 @@ export class SimMember {
       release: async (partition) => {
         const { length: known } = cluster.operations.status().nodes;
         if (known < swarm.nodes) coverage.hit("opened with unknown clocks");
+        if (pool.partition(partition).isOutdated) coverage.hit("outdated standby became the owner");
         const wasClean = await cluster.release(partition);
         if (wasClean) coverage.hit("partition released");
         return wasClean;

@@ -143,6 +143,7 @@ export class SimWorker implements WorkerThread {
 
   private postToMain(message: FromWorker): void {
     if (message.kind === "refetch") this.ports.coverage.hit("relay refetched");
+    if (message.kind === "outgrown") this.ports.coverage.hit("standby outgrown");
     this.toMain.push(message);
     this.owner.after(this.hopMs(), () => {
       const first = this.toMain.shift()!;

@@ -159,6 +159,11 @@ export class PartitionLife {
     return this.#phase.kind === "following" && this.#phase.isCaughtUp;
   }
 
+  /** Whether this standby has read past a newer checkpoint than the one that it has loaded. */
+  get isOutdated(): boolean {
+    return this.#phase.kind === "following" && this.#phase.copy.reader.isOutdated;
+  }
+
   get isReading(): boolean {
     return this.#phase.kind === "following" && this.#phase.isReading;
   }
@@ -237,8 +242,7 @@ export class PartitionLife {
 
   /** Lets an outdated standby load the newest checkpoint now, so that a takeover need not wait for that. */
   expectTakeover(): void {
-    const phase = this.#phase;
-    if (phase.kind !== "following" || !phase.copy.reader.isOutdated) return;
+    if (!this.isOutdated) return;
     this.#close();
     void this.settled().then(() => this.isStandby && this.follow());
   }

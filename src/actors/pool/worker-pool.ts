@@ -129,7 +129,7 @@ export class WorkerPool implements HostedPartitions {
   }
 
   follow(share: number, likelyToMove: readonly number[]): void {
-    for (const id of likelyToMove) this.partition(id).expectTakeover();
+    for (const id of likelyToMove) this.#lives[id]?.expectTakeover();
     this.#standbys.read(share);
   }
 

@@ -91,7 +91,7 @@ export class PartitionRecovery implements EntryVisitor {
   private readonly entries = { all: 0, neutral: 0 };
   /** The checkpoint from which the recovery began, and the size of the frames that were applied to it. */
   readonly base: { checkpoint?: DurableCheckpoint; logBytes: number } = { logBytes: 0 };
-  /** Size of the newest checkpoint according to its digest entry. 0 if it is unknown, or if this state can't be compared with digests. */
+  /** Size of the newest checkpoint according to its digest entry. 0 makes a standby load it: if the size is unknown, or the state may differ. */
   newestCheckpointBytes = 0;
 
   constructor(identity: PartitionIdentity, revision: (id: number) => AgentRevision) {
@@ -368,6 +368,7 @@ export class PartitionRecovery implements EntryVisitor {
     if (this.onDivergence === undefined || this.hasUnloggedChanges) return;
     const parts = differingParts(digestOf(this.state, sleepersUpTo), digest);
     if (parts.length === 0) return;
+    this.newestCheckpointBytes = 0;
     const place = `Partition ${this.state.id}, frame ${this.lastFrameNo}`;
     this.onDivergence(
       `${place}: the state in the log differs from the owner's in ${parts.join(", ")}.`,

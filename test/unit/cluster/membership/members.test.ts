@@ -60,3 +60,12 @@ test("requests may be lost if a node's reports have a gap, or it has started aga
   const reports = [{ number: 8 }, { number: 9 }, { number: 8, processId: 2 }];
   expect(reports.map(lostAfter)).toEqual([false, true, true]);
 });
+
+test("the partitions of a node are likely to move while it is draining, and for a while when it is overdue", () => {
+  const members = new Members();
+  members.heard({ ...reportOf(1), open: [[3, 10]] }, 0, 0);
+  const moving = [300, 400, 3600, 3700].map((nowMs) => members.likelyToMove(nowMs));
+  expect(moving).toEqual([[], [3], [3], []]);
+  members.heard({ ...reportOf(1), open: [[3, 10]], isDraining: true }, 4000, 0);
+  expect(members.likelyToMove(4000)).toEqual([3]);
+});

@@ -337,9 +337,11 @@ describe("the digest of a checkpoint", () => {
     log.end = 1;
     await reader.readOn();
     log.end = driver.log.get(0)!.length;
-    await expect(reader.readOn()).rejects.toBeInstanceOf(PartitionContended);
+    await reader.readOn();
+    expect(() => reader.finish()).toThrow(PartitionContended);
     expect(posted).toEqual([
       { kind: "diverged", reason: expect.stringContaining("in deadLetters.") },
+      { kind: "outgrown", partition: 0 },
     ]);
   });
 
