@@ -34,7 +34,9 @@ const ASKS_PER_SECOND = 30;
 const SETTLING_ROUNDS = 4;
 const CHECKS_MAX = 1000;
 
-export async function standbys(options: StandbysOptions): Promise<Omit<Report, "scenario">> {
+export async function standbys(
+  options: StandbysOptions,
+): Promise<Pick<Report, "figures" | "ratios">> {
   const { actors, bytes, idleMs, intervalMs, rounds, say } = options;
   const settings = [`snapshots.intervalMs=${intervalMs}`, `snapshots.idleMs=${idleMs}`];
   const cluster = await BenchCluster.start(join(options.directory, "nodes"), NODES, settings);

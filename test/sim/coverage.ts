@@ -52,6 +52,7 @@ export const EXPECTED = [
   "standby outgrown",
   "outdated standby expected a takeover",
   "outdated standby became the owner",
+  "outdated standby missed a blob",
   "partition taken over",
   "message between nodes lost",
   "message between nodes repeated",

@@ -136,6 +136,16 @@ export const SCENARIOS: readonly Scenario[] = [
     ],
   },
   {
+    name: "standbys whose index of sleepers is deleted",
+    swarm: {
+      ...{ ...CLUSTER, ...faults("kills"), loadAtMs: 2000, faultEveryMs: 1500 },
+      ...{ keys: 8, requests: 40, limits: { ...drawSwarm(1).limits, awakeActorBytesMax: 0 } },
+      history: { keepMs: 86_400_000, bytesMax: Infinity, keepsStates: false },
+      snapshots: { ...drawSwarm(1).snapshots, intervalMs: 20, idleMs: 10 },
+    },
+    branches: ["outdated standby missed a blob"],
+  },
+  {
     name: "deletions of actors",
     swarm: { ...PLAIN, hasDeletions: true },
     branches: ["actor deleted", "client told that the actor was deleted"],

@@ -87,6 +87,14 @@ export class SimMember {
         node.after(0, () => this.reconcile(partition));
       before = open;
     });
+    for (let id = 0; id < swarm.partitions; id++) {
+      const life = ports.pool.partition(id);
+      const missedBlob = life.missedBlob.bind(life);
+      life.missedBlob = () => {
+        if (life.isOutdated) coverage.hit("outdated standby missed a blob");
+        return missedBlob();
+      };
+    }
     const follow = ports.pool.follow.bind(ports.pool);
     ports.pool.follow = (share, likelyToMove) => {
       if (likelyToMove.some((id) => ports.pool.partition(id).isOutdated))

@@ -282,8 +282,9 @@ export class PartitionLife {
   /** Called when the worker has asked for a missing blob, before it gets the answer. Restarts a recovery whose checkpoint may have been replaced. */
   async missedBlob(): Promise<void> {
     const phase = this.#phase;
-    if (phase.kind !== "following" && phase.kind !== "recovering") return;
-    if ((await phase.copy.reader.isOvertaken()) && this.#phase === phase)
+    if (phase.kind !== "following" && phase.kind !== "claiming" && phase.kind !== "recovering")
+      return;
+    if ((await phase.copy?.reader.isOvertaken()) === true && this.#phase === phase)
       this.#failed(new PartitionContended(this.id));
   }
 

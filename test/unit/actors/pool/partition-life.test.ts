@@ -29,6 +29,7 @@ class TestNode {
   read = (): Promise<void> => Promise.resolve();
   triesAgain = true;
   nowMs = 0;
+  lastSequence = 0;
 
   constructor() {
     this.startWorker();
@@ -70,7 +71,7 @@ class TestNode {
     const note = (call: string): void => void this.calls.push(call);
     const read = (): Promise<void> => this.read();
     const log = {
-      lastSequence: async () => 0,
+      lastSequence: async () => this.lastSequence,
       async *scan() {
         note(`read ${id}`);
         await read();
@@ -213,6 +214,14 @@ describe("a standby", () => {
     await discard();
     expect(node.kinds).toEqual(["close"]);
     expect(life).toMatchObject({ phase: "closed", isCaughtUp: false });
+  });
+
+  test("starts again without a failure if a blob is deleted during its claim", async () => {
+    await follow();
+    await reach("claiming");
+    node.lastSequence = 1;
+    await life.missedBlob();
+    expect(life).toMatchObject({ phase: "closing", isOwned: true });
   });
 
   test("follows on the thread that replaces a crashed one", async () => {

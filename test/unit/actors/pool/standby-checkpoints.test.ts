@@ -47,7 +47,7 @@ class Standby {
     const slot = createSlot(0);
     const post = (message: ToWorker): void => this.#handle(message);
     slot.worker = { slot, post, appends: [], nextRecovery: Promise.resolve() } as never;
-    slot.running.resolve(slot.worker!);
+    slot.running.resolve(slot.worker);
     const frames = owner.log.get(0)!;
     const log = {
       lastSequence: async () => frames.length,
@@ -88,9 +88,10 @@ class Standby {
   }
 
   #handle(message: ToWorker): void {
-    if (message.kind !== "close") return this.#recoveries.take(message as RecoveryStep);
-    this.#recoveries.close(0);
-    queueMicrotask(() => this.life.discarded());
+    if (message.kind === "close") {
+      this.#recoveries.close(0);
+      queueMicrotask(() => this.life.discarded());
+    } else this.#recoveries.take(message as RecoveryStep);
   }
 
   #received(message: FromWorker): void {
