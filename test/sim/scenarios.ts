@@ -125,6 +125,33 @@ export const SCENARIOS: readonly Scenario[] = [
     branches: ["node drained"],
   },
   {
+    name: "standbys that read on while their checkpoints are deleted",
+    swarm: {
+      ...{ ...CLUSTER, ...faults("kills", "moves"), ...MANY_CHECKPOINTS },
+      ...{ loadAtMs: 2000, faultEveryMs: 800, keys: 20, requests: 40 },
+    },
+    branches: [
+      "standby outgrown",
+      "outdated standby expected a takeover",
+      "outdated standby became the owner",
+    ],
+  },
+  {
+    name: "standbys whose index of sleepers is deleted",
+    swarm: {
+      ...{ ...CLUSTER, ...faults("kills"), loadAtMs: 2000, faultEveryMs: 1500 },
+      ...{ keys: 8, requests: 40, limits: { ...drawSwarm(1).limits, awakeActorBytesMax: 0 } },
+      history: { keepMs: 86_400_000, bytesMax: Infinity, keepsStates: false },
+      snapshots: { ...drawSwarm(1).snapshots, intervalMs: 20, idleMs: 10 },
+    },
+    branches: ["outdated standby missed a blob"],
+  },
+  {
+    name: "deletions of actors",
+    swarm: { ...PLAIN, hasDeletions: true },
+    branches: ["actor deleted", "client told that the actor was deleted"],
+  },
+  {
     name: "kills during reverts",
     swarm: {
       ...PLAIN,

@@ -14,7 +14,8 @@
  * 1. The result of asynchronous work is ignored if the phase in which the work began has ended.
  * 2. A recovery starts from scratch if another node has written to the partition meanwhile, or if the worker has crashed.
  *    The worker discards the partition first, so data that was read for one recovery is never used in another.
- * 3. `closing` ends when the outcome of the partition's last append is known.
+ * 3. A standby reads on past newer checkpoints, but an owner's state is always recovered from the newest one.
+ * 4. `closing` ends when the outcome of the partition's last append is known.
  */
 import { invariant } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
@@ -158,6 +159,11 @@ export class PartitionLife {
     return this.#phase.kind === "following" && this.#phase.isCaughtUp;
   }
 
+  /** Whether this standby has read past a newer checkpoint than the one that it has loaded. */
+  get isOutdated(): boolean {
+    return this.#phase.kind === "following" && this.#phase.copy.reader.isOutdated;
+  }
+
   get isReading(): boolean {
     return this.#phase.kind === "following" && this.#phase.isReading;
   }
@@ -234,6 +240,13 @@ export class PartitionLife {
     });
   }
 
+  /** Lets an outdated standby load the newest checkpoint now, so that a takeover need not wait for that. */
+  expectTakeover(): void {
+    if (!this.isOutdated) return;
+    this.#close();
+    void this.settled().then(() => this.isStandby && this.follow());
+  }
+
   // --- Messages of the worker, and failures -------------------------------------------------------------
 
   recovered(recovered: PartitionRecovered): void {
@@ -261,11 +274,17 @@ export class PartitionLife {
     if (this.#phase.kind !== "closing") this.#failed(new CaxtonError(code, reason));
   }
 
+  /** Called when a standby should load the newest checkpoint instead of reading on. */
+  outgrown(): void {
+    if (this.#phase.kind === "following") this.#close();
+  }
+
   /** Called when the worker has asked for a missing blob, before it gets the answer. Restarts a recovery whose checkpoint may have been replaced. */
   async missedBlob(): Promise<void> {
     const phase = this.#phase;
-    if (phase.kind !== "following" && phase.kind !== "recovering") return;
-    if ((await phase.copy.reader.isOvertaken()) && this.#phase === phase)
+    if (phase.kind !== "following" && phase.kind !== "claiming" && phase.kind !== "recovering")
+      return;
+    if ((await phase.copy?.reader.isOvertaken()) === true && this.#phase === phase)
       this.#failed(new PartitionContended(this.id));
   }
 
@@ -371,6 +390,8 @@ export class PartitionLife {
     this.#after(ready, (worker) => {
       this.#recover(copy ?? this.#copyOn(worker, false), copy === undefined);
     });
+    // Discards an outdated state at once, which only saves time: its reader would refuse to finish.
+    if (copy?.reader.isOutdated === true) this.#close();
   }
 
   #recover(copy: Copy, isFromScratch: boolean): void {

@@ -342,7 +342,8 @@ export class Checkpointer {
       this.limitSize(length);
       this.ports.store(bytes, (sha256) => {
         const stored = durableCheckpoint({ ...captured, sha256, length }, packs.keys(), revisions);
-        frames.checkpoint({ stateFrameNo: log.lastFrameNo, sha256 }, this.logDigest, () => {
+        const logDigest = (): void => this.logDigest(length);
+        frames.checkpoint({ stateFrameNo: log.lastFrameNo, sha256 }, logDigest, () => {
           const revisionsBefore = state.revisions.ids;
           this.done(packs, { ...stored, logBytesBefore, revisionsBefore }, unused);
         });
@@ -351,12 +352,14 @@ export class Checkpointer {
     this.copyState({ kind: "copying-state", content, copied });
   }
 
-  private readonly logDigest = (): void => {
+  private logDigest(checkpointBytes: number): void {
     if (!supports(this.state.clusterVersion, "stateDigests")) return;
     const bounds = boundsOf(this.state);
     const digest = digestOf(this.state, bounds);
-    this.frames.writer.control(encodeControl({ kind: "digest", digest, ...bounds }));
-  };
+    this.frames.writer.control(
+      encodeControl({ kind: "digest", digest, ...bounds, checkpointBytes }),
+    );
+  }
 
   private copyState(phase: Extract<Phase, { kind: "copying-state" }>): void {
     const bytes = phase.content.copy(STATE_BYTES_PER_STEP);
