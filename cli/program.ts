@@ -68,7 +68,7 @@ export function createProgram(showGlobalOptions = true): Command {
         executableFile: entryFile("demo"),
       },
     )
-    .command("storage", "copy stored data while no node uses it", {
+    .command("storage", "copy or repartition stored data while no node uses it", {
       executableFile: entryFile("storage"),
     })
     .addHelpText("after", `\n${exitCodeHelp()}`);

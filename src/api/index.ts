@@ -16,6 +16,7 @@ export { MessageRates } from "./message-rates.ts";
 export { ApiMetrics } from "./metrics/api-metrics.ts";
 export { EVENT_CONSUMER, startNatsGateway } from "./nats/nats-gateway.ts";
 export { StreamsRestore } from "./nats/restore-streams.ts";
+export { StoppedGateway } from "./nats/stopped-gateway.ts";
 export { WaitingInStreams } from "./nats/waiting-messages.ts";
 export { OpenCalls } from "./open-calls.ts";
 export { startHttp } from "./ops/server.ts";

@@ -1,5 +1,5 @@
 /**
- * Backups and point-in-time recovery: backup files, the continuous archive, restores, and the pause after a restore.
+ * Backups and point-in-time recovery: backup files, the continuous archive, restores, and the pause after a restore. Also raises the number of partitions.
  *
  * - **timeline**: the archived history of a server since its creation or restore. Its **span** is the time range that can be restored.
  * - **claim**: a numbered lock object with which a server takes the sole right to write to its timeline.
@@ -25,6 +25,8 @@ export { OnlineBackup } from "./file/online-backup.ts";
 export { restoreBackup } from "./file/restore-backup.ts";
 export { PauseAdmin } from "./pause/pause-admin.ts";
 export { ServerPause } from "./pause/server-pause.ts";
+export { decideRepartition } from "./repartition/decide-repartition.ts";
+export { finishRepartition } from "./repartition/finish-repartition.ts";
 export { ArchiveRestore } from "./restore/archive-restore.ts";
 export { isoTime } from "./restore/choose-timeline.ts";
 export { fitStores, planFit, type StoresFit } from "./restore/fit-stores.ts";

@@ -15,8 +15,9 @@ import {
 } from "../backup/index.ts";
 import { StreamsRestore } from "../api/index.ts";
 import { type BackupEntry, verifyBackup } from "../base/backup-format.ts";
-import { loadConfig } from "../base/config/config.ts";
+import { loadConfig, readConfig } from "../base/config/config.ts";
 import type { Config } from "../base/config/config-schema.ts";
+import { type CaxtonError, hasCode } from "../base/errors.ts";
 import { printable } from "../base/printable.ts";
 import { rareNotes } from "../base/progress-notes.ts";
 import { timeMs } from "../base/time-arguments.ts";
@@ -28,9 +29,11 @@ import {
   type OpenedNats,
   openStorage,
 } from "../storage/index.ts";
+import { offlineOptions } from "./offline-options.ts";
 import { type ConfigOptions, createProgram, withConfig } from "./program.ts";
+import { repartition } from "./repartition.ts";
 import { applyLaterChanges, type LaterReport } from "./restore-later.ts";
-import { DROP_WAITING, ENGINES, offlineOptions } from "./storage-command.ts";
+import { DROP_WAITING, ENGINES } from "./storage-command.ts";
 
 const PAUSE_RECORD = "node/pause";
 const STREAMS_ADVICE = "Restore with --to jetstream";
@@ -114,7 +117,8 @@ async function restore(
   if (fault !== undefined) command.error(`error: ${fault}`);
   const { to: engine, toDirectory: directory, set = [] } = options;
   const sets = engine === "jetstream" ? [...set, "storage.engine=jetstream"] : set;
-  const config = loadConfig({ file: options.config, env: process.env, sets });
+  const sources = { file: options.config, env: process.env, sets };
+  const config = loadConfig(sources);
   if (directory !== undefined) checkRestoreTarget(directory);
   const note = rareNotes((text) => process.stderr.write(`${text}\n`));
   const origin =
@@ -157,24 +161,48 @@ async function restore(
   };
   // The backup of a paused server stays paused, unless the operator says otherwise.
   const isPaused = options.paused ?? (file === undefined ? true : undefined);
+  const storage = { ...config.storage, engine, directory: directory! };
+  const target = { ...config, storage, partitions: { count: origin.partitions } };
   if (options.dryRun === true) {
     for await (const _ of counted());
     applyLater(unwritten);
-  } else {
-    const target = { ...config, storage: { ...config.storage, engine, directory: directory! } };
-    await write(origin, counted(), target, isPaused, applyLater);
-  }
+  } else await write(origin, counted(), target, isPaused, applyLater);
+  const isCountSet = readConfig(sources).origins.has("partitions.count");
+  const partitions = Math.max(origin.partitions, isCountSet ? config.partitions.count : 0);
   const { name, atMs } = origin.result();
   const parts = `${origin.partitions} partitions, ${read.frame} frames, ${read.blob} blobs and ${read.record} records (${read.bytes} bytes)`;
   const lines =
     options.dryRun === true
       ? [`Would restore ${name} as of ${isoTime(atMs)}`, `Read and checked ${parts}. Wrote nothing`]
-      : [`Restored ${name} as of ${isoTime(atMs)}`, startAdvice(options, origin.partitions)];
+      : [`Restored ${name} as of ${isoTime(atMs)}`];
+  const [splitLines, refusal] = await split(target, partitions, options);
+  lines.push(...splitLines);
   const periodLines = missingPeriod(origin.streamsUntilMs(), atMs);
   lines.push([...waitingLines, ...periodLines, ...report.lines, ...report.warnings].join("\n"));
   if (isPaused === true && options.dryRun !== true)
     lines.push("Timers, schedules and HTTP calls wait for 'caxton backup resume'");
   process.stdout.write(printable(`${lines.join("\n")}\n`));
+  if (refusal !== undefined) throw refusal;
+}
+
+/** Splits the restored partitions if more are wanted. After a refusal, the restored data is whole, so its report must still be printed. */
+async function split(
+  target: Config,
+  partitions: number,
+  options: RestoreOptions,
+): Promise<[lines: string[], refusal?: CaxtonError]> {
+  const { count } = target.partitions;
+  if (options.dryRun === true)
+    return [
+      partitions === count ? [] : [`Would then try to split the partitions into ${partitions}`],
+    ];
+  try {
+    const lines = partitions === count ? [] : await repartition(target, partitions, false);
+    return [[...lines, startAdvice(options, partitions)]];
+  } catch (error) {
+    if (!hasCode(error, "REPARTITION_REFUSED")) throw error;
+    return [[startAdvice(options, count)], error];
+  }
 }
 
 function startAdvice({ to, toDirectory }: RestoreOptions, partitions: number): string {
@@ -239,8 +267,7 @@ async function write(
     yield* entries;
   }
   const finish = await beginRestore(config.storage.directory);
-  const ofTarget = { ...config, partitions: { count: origin.partitions } };
-  const target = await openStorage({ ...offlineOptions(ofTarget), isRestoring: true });
+  const target = await openStorage({ ...offlineOptions(config), isRestoring: true });
   const nowMs = Math.max(Date.now(), origin.notBeforeMs);
   const edit = (records: Map<string, Uint8Array>): void => {
     const { name, atMs, records: added } = origin.result();
@@ -252,7 +279,7 @@ async function write(
   };
   const { partitions } = origin;
   await restoreBackup(
-    target.nats ? restoringStreams(all(), target.nats, ofTarget) : all(),
+    target.nats ? restoringStreams(all(), target.nats, config) : all(),
     target.storage,
     {
       partitions,

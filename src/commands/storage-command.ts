@@ -1,13 +1,12 @@
-/** `caxton storage`: copies stored data while no node uses it. */
+/** `caxton storage`: copies or repartitions stored data while no node uses it. */
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { type Command, Option } from "commander";
 import { checkUnpublished, checkWaiting, UnpublishedTopics } from "../backup/index.ts";
 import { WaitingInStreams } from "../api/index.ts";
-import { loadConfig } from "../base/config/config.ts";
+import { loadConfig, readConfig } from "../base/config/config.ts";
 import type { Config } from "../base/config/config-schema.ts";
 import { CaxtonError, invalidConfig } from "../base/errors.ts";
-import { createLogger } from "../base/log/log.ts";
 import { VERSION } from "../base/version.ts";
 import { stopRequest } from "../base/stop-request.ts";
 import {
@@ -16,10 +15,11 @@ import {
   type OpenedStorage,
   partitionsOf,
   serveStorage,
-  type StorageOptions,
 } from "../storage/index.ts";
 import { ageOf } from "../storage/older-frames.ts";
+import { offlineOptions } from "./offline-options.ts";
 import { type ConfigOptions, createProgram, withConfig } from "./program.ts";
+import { repartition } from "./repartition.ts";
 
 export const ENGINES = ["embedded", "jetstream"] as const;
 type Engine = (typeof ENGINES)[number];
@@ -38,7 +38,7 @@ interface CopyCommand extends ConfigOptions {
 
 export function storageCommand(): Command {
   const command = createProgram("caxton storage")
-    .description("Copy stored data while no node uses it.")
+    .description("Copy or repartition stored data while no node uses it.")
     .version(VERSION);
   const copyCommand = command
     .command("copy")
@@ -53,10 +53,19 @@ export function storageCommand(): Command {
   const serveCommand = command
     .command("serve")
     .description(
-      "Run the node's own nats-server without the node. To copy data to a new cluster, do this on all other machines.",
+      "Run the node's own nats-server without the node. To copy data to a new cluster, or to repartition one, do this on all other machines.",
     )
     .action(serve);
-  for (const each of [copyCommand, serveCommand]) withConfig(each, "configuration of the node");
+  const repartitionCommand = command
+    .command("repartition")
+    .description(
+      "Raise the number of partitions, so that more workers and nodes can share the actors. Stop all nodes first. The actors' history begins anew.",
+    )
+    .requiredOption("--partitions <count>", "the new partitions.count, a power of two")
+    .option("--dry-run", "read and check everything, and change nothing")
+    .action(raisePartitions);
+  for (const each of [copyCommand, serveCommand, repartitionCommand])
+    withConfig(each, "configuration of the node");
   return command;
 }
 
@@ -118,6 +127,19 @@ async function copy({ from, to, toDirectory, ...options }: CopyCommand): Promise
   );
 }
 
+async function raisePartitions(
+  options: ConfigOptions & { readonly partitions: string; readonly dryRun?: true },
+): Promise<void> {
+  const { config: file, set = [], dryRun = false } = options;
+  const config = loadConfig({ file, env: process.env, sets: set });
+  const sets = [...set, `partitions.count=${options.partitions}`];
+  const { count } = readConfig({ file, env: process.env, sets }).config.partitions;
+  refuseWithoutData(config, config.storage.engine);
+  const lines = await repartition(config, count, dryRun);
+  if (!dryRun) lines.push(`Start all nodes with partitions.count=${count}`);
+  process.stdout.write(`${lines.join("\n")}\n`);
+}
+
 async function checkStreams(
   source: OpenedStorage,
   { storage }: Config,
@@ -162,12 +184,6 @@ function refuseCluster(): CaxtonError {
 function open(config: Config, engine: Engine, directory: string): Promise<OpenedStorage> {
   const storage = { ...config.storage, engine, directory };
   return openStorage(offlineOptions({ ...config, storage }));
-}
-
-export function offlineOptions(config: Config): StorageOptions {
-  const log = createLogger({ ...config.log, level: "warn" });
-  const onFailed = (err: CaxtonError): void => log.fatal({ err }, "storage failed");
-  return { config, log, env: process.env, onFailed };
 }
 
 /** Shows progress on a terminal, in one line that is overwritten. */

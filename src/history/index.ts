@@ -7,6 +7,7 @@
  * - **cursor**: a private copy of a partition's state that moves forward through the log. A **position** is a frame and an offset in it.
  * - **step**: a log entry that concerns one actor, such as a turn, a failure or an upgrade.
  * - **log floor**: the oldest frame that a checkpoint needs. **pack**: a blob with the snapshots of several actors.
+ * - **heir**: one of the partitions among which a partition is divided when their number is raised.
  * - **script**: an operator's expression, or the listing of variables, run in a throwaway copy of an actor's memory.
  * - **session** (a **scene** in files): a shadow replay of consecutive turns from one starting state. A **wait** is an open ask or timer.
  *
@@ -24,3 +25,4 @@ export type { HistoryStart, PastSource } from "./rebuild/source.ts";
 export { storedSource } from "./rebuild/stored-source.ts";
 export { Tally } from "./shadow-replay/tally.ts";
 export type { ChangeOffset, StoredRange } from "./traces/log-jobs.ts";
+export type { SplitItem, Survey, SurveyRequest } from "./split/split-job.ts";

@@ -9,13 +9,14 @@ import type { KernelOptions } from "./kernel-options.ts";
 import { TombstoneStore, nodeIdentity, withinFrames } from "../actors/log/index.ts";
 import { migrateOldData } from "../legacy/index.ts";
 import { createKernel, type RunningKernel } from "./node-kernel.ts";
-import { fitStores } from "../backup/index.ts";
+import { finishRepartition, fitStores } from "../backup/index.ts";
 
 /** Recovers the node's partitions. Resolves when the node accepts messages. */
 export async function startKernel(options: KernelOptions): Promise<RunningKernel> {
   const hold = new StorageHold(options.storage);
   const { storage } = hold;
   const config = withinFrames(options.config, storage.log.frameBytesMax);
+  await finishRepartition(storage, config.partitions.count);
   const identity = await nodeIdentity(storage, config.partitions.count);
   const tombstones = new TombstoneStore(storage);
   if (await storage.records.get(LOSS_ACCEPTED_RECORD)) {

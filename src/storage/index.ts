@@ -48,6 +48,7 @@ export {
 } from "./port.ts";
 export { RecordChanges } from "./record-changes.ts";
 export { policyOf, type RecordKey } from "./record-kinds.ts";
+export { partitionCountHint, REPARTITION, REPARTITION_RECORD } from "./repartition-record.ts";
 export { repeatUntil, withRetries } from "./retrying-storage.ts";
 export { SharedList } from "./shared-list.ts";
 export { StorageAvailability } from "./storage-availability.ts";

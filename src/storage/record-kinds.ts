@@ -25,6 +25,7 @@ const KINDS = {
   "node/pause": DATA,
   "node/resumed": OF_NODES,
   "node/restoring": DATA,
+  "node/repartition": OF_COPY,
   "restore/erasures/": DATA,
   "agents/": AGENTS,
   "environments/": AGENTS,

@@ -119,7 +119,10 @@ test("an actor that has ended can be inspected at a time of its life, until it i
 test("a reentrant actor ends although a handler waits for a later message beside an interval", async () => {
   const ask = await deploy("room", "{reentrant: true}");
   await ask("a", "add old");
-  const [polled, destroyed] = [ask("a", "poll").catch(({ code }) => code), ask("a", "destroy")];
+  const [polled, destroyed] = [
+    ask("a", "poll").catch((error: unknown) => (error as { code: string }).code),
+    ask("a", "destroy"),
+  ];
   expect([await destroyed, await polled, await ask("a", "add new")]).toEqual([
     "old",
     "HANDLER_NEVER_SETTLES",

@@ -72,7 +72,14 @@ export type {
   TraceRoot,
   TraceSearch,
 } from "./history.ts";
-export type { Ingress, IngressListener, Stall, StallLimits, StreamOffset } from "./ingress.ts";
+export type {
+  Ingress,
+  IngressListener,
+  Stall,
+  StallLimits,
+  StreamOffset,
+  StreamPosition,
+} from "./ingress.ts";
 export { type KernelWatcher, NO_WATCHER } from "./kernel-watcher.ts";
 export type { NodeKernel } from "./kernel.ts";
 export {

@@ -10,6 +10,8 @@
  */
 export { eventsOf } from "./events/emitted-events.ts";
 export {
+  cursorKeyOf,
+  cursorOf,
   partitionOfCursor,
   readCursors,
   replaceCursors,

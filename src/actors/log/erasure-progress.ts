@@ -27,7 +27,8 @@ export interface ErasureProgress {
   readonly dropped: { readonly round: number; readonly atMs: number };
 }
 
-export const PROGRESS = new JsonRecord<ErasureProgress>("erasure/progress");
+export const PROGRESS_KEY = "erasure/progress";
+export const PROGRESS = new JsonRecord<ErasureProgress>(PROGRESS_KEY);
 export const NO_ROUND: ErasureProgress = {
   round: 0,
   beganMs: 0,

@@ -9,6 +9,7 @@ export {
   isUnfinished,
   NO_ROUND,
   PROGRESS,
+  PROGRESS_KEY,
   readProgress,
   type Stage,
 } from "./erasure-progress.ts";
@@ -21,20 +22,31 @@ export {
   leadingTo,
 } from "./excerpts.ts";
 export { withinFrames } from "./frame-limits.ts";
-export { HISTORY_PREFIX, historyRecord, referencesOfHistory } from "./kept-starts.ts";
+export {
+  HISTORY_PREFIX,
+  historyKeyOf,
+  type HistoryRecord,
+  historyRecord,
+  referencesOfHistory,
+} from "./kept-starts.ts";
 export { oldestFrame } from "./load-starts.ts";
 export { LogAppender } from "./log-appender.ts";
 export { LogRetention, PURGE_DELAY_MS } from "./log-retention.ts";
 export { scanInTimeOrder, type ScannedFrame } from "./log-scan.ts";
 export { deletionsInFrame, LATE_MS_MAX, LoggedErasures, withErasure } from "./logged-deletions.ts";
-export type { LogEndEvidence } from "./lost-log-ends.ts";
+export { type LogEndEvidence, missingNumbers } from "./lost-log-ends.ts";
 export {
   checkpointAsOf,
   frameAt,
   newestCheckpoint,
   newestValidFrame,
 } from "./newest-checkpoint.ts";
-export { nodeIdentity, positionIdentityOf, sendNoMinOf } from "./node-identity.ts";
+export {
+  nodeIdentity,
+  positionIdentityOf,
+  sendNoMinOf,
+  wrongPartitionCount,
+} from "./node-identity.ts";
 export { FoundFrame, type LogGap, readLog, type ScanRange } from "./read-log.ts";
 export {
   Deletions,

@@ -6,7 +6,7 @@
  * 3. Each namespace's excerpts form an unbroken chain that ends at the oldest whole start (see `isWhole`). Other excerpts are dropped.
  */
 import { minOf, sum } from "../../base/collections/long-lists.ts";
-import { decodeJson, JsonRecord, type Storage } from "../../storage/index.ts";
+import { decodeJson, JsonRecord, type RecordKey, type Storage } from "../../storage/index.ts";
 import type { DurableCheckpoint } from "../partition/checkpoint/durable-checkpoint.ts";
 import { roundKey } from "./excerpt-keys.ts";
 import { type Excerpt, hashesOf, leadingTo } from "./excerpts.ts";
@@ -51,8 +51,12 @@ export interface Stretch {
   readonly checkpointBytes: number;
 }
 
+export function historyKeyOf(partition: number): RecordKey {
+  return `${HISTORY_PREFIX}${String(partition).padStart(5, "0")}`;
+}
+
 export function historyRecord(partition: number): JsonRecord<HistoryRecord> {
-  return new JsonRecord(`${HISTORY_PREFIX}${String(partition).padStart(5, "0")}`);
+  return new JsonRecord(historyKeyOf(partition));
 }
 
 /** Returns the blobs and the revisions that the starts and excerpts of all partitions reference, also those of other nodes. */

@@ -28,7 +28,7 @@ export interface LogEndEvidence {
 type Numbers = [partition: number, n: number][];
 
 /** Returns the numbers of the last messages received from and sent to each partition, according to `others`, where they are higher than in `own`. */
-function missingNumbers(
+export function missingNumbers(
   own: LogEnd,
   others: readonly LogEnd[],
 ): { readonly received: Numbers; readonly sent: Numbers } {

@@ -8,6 +8,7 @@ import {
   JsonRecord,
   type NodeIdentity,
   NODE_RECORD,
+  partitionCountHint,
   RESTORING_RECORD,
   type Storage,
 } from "../../storage/index.ts";
@@ -42,14 +43,16 @@ export async function nodeIdentity(storage: Storage, partitions: number): Promis
     await IDENTITY.write(storage, { ...identity, eventKey }, revision);
     return nodeIdentity(storage, partitions);
   }
-  throw new CaxtonError("INVALID_CONFIG", "The data directory has another number of partitions.", {
-    findings: [
-      {
-        at: "partitions.count",
-        message: `The data directory was created with ${String(identity.partitions)}, the configuration says ${String(partitions)}.`,
-        hint: `Set partitions.count to ${String(identity.partitions)}.`,
-      },
-    ],
+  throw wrongPartitionCount(identity.partitions, partitions);
+}
+
+export function wrongPartitionCount(stored: number, configured: number): CaxtonError {
+  const message = `The data directory has ${stored} partitions, the configuration says ${configured}.`;
+  const findings = [
+    { at: "partitions.count", message, hint: partitionCountHint(stored, configured) },
+  ];
+  return new CaxtonError("INVALID_CONFIG", "The data directory has another number of partitions.", {
+    findings,
   });
 }
 

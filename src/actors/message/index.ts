@@ -9,6 +9,7 @@ export {
   escapeKey,
   escapePrefix,
   formatAddress,
+  hashAddress,
   hashAddressText,
   namespaceOf,
   parseAddress,
@@ -131,3 +132,4 @@ export {
   STREAM_MS_HEADER,
   STREAM_PREFIX,
 } from "./web-headers.ts";
+export { shortenRequests } from "./logged-requests.ts";

@@ -8,6 +8,7 @@ export { decodeActorImage, readHandlers, readState, writeState } from "./checkpo
 export { ActorImages } from "./checkpoint/actor-images.ts";
 export { logFloorOfCheckpoint, packsOfCheckpoint } from "./checkpoint/checkpoint-packs.ts";
 export { CHECKPOINT_MAGIC, writeCheckpoint } from "./checkpoint/checkpoint-writer.ts";
+export { type DurableCheckpoint, durableCheckpoint } from "./checkpoint/durable-checkpoint.ts";
 export { type MessageReference, PartitionRecovery } from "./checkpoint/recovery.ts";
 export type { Located } from "./checkpoint/skipped-retries.ts";
 export { type Control, decodeControl, deletedBy, encodeControl } from "./control.ts";
@@ -37,6 +38,7 @@ export type {
 } from "./replacement/replacements.ts";
 export { type RangeSource, readFrom, type BlobReading } from "./state/index/reading.ts";
 export { listSleepers, type SleeperPage } from "./sleep/stored-sleeper.ts";
+export { heirIndexOf, splitState } from "./split/split-state.ts";
 export type { AgentShare } from "./state/agent-share.ts";
 export { Actor, type ActorImage, dueMsOfCopy, Handler } from "./state/actor.ts";
 export { requestIdOf, WEBHOOK_CLIENT } from "./state/answered-webhooks.ts";
@@ -61,7 +63,7 @@ export { dictionariesOf, type PackRange, readImage } from "./state/image-compres
 export type { MailGrant } from "./state/mail-credits.ts";
 export { SAVED_FUEL_SECONDS } from "./state/meter.ts";
 export type { NamespacesControl } from "./state/namespace-rules.ts";
-export type { LogEnd } from "./state/outbox.ts";
+export { type LogEnd, sentOf } from "./state/outbox.ts";
 export type { LoggedTime } from "./state/partition-clock.ts";
 export {
   type Delivery,

@@ -11,7 +11,6 @@ import {
   type JetStreamClient,
   type JetStreamManager,
   type PubAck,
-  type StreamUpdateConfig,
 } from "@nats-io/jetstream";
 import { type MsgHdrs, nanos, type NatsConnection } from "@nats-io/transport-node";
 import type {
@@ -26,7 +25,14 @@ import { CaxtonError } from "../../base/errors.ts";
 import { layoutError } from "../../base/nats/jetstream-errors.ts";
 import { type GatewaySubjects, gatewaySubjectsOf } from "../../base/nats/subjects.ts";
 import { rethrow } from "./outages.ts";
-import { create, earlierMetadata, infoOf, STREAM_SIZES, wantedStreams } from "./streams.ts";
+import {
+  create,
+  earlierMetadata,
+  infoOf,
+  STREAM_SIZES,
+  wantedStreams,
+  withoutTransform,
+} from "./streams.ts";
 import { restoreProgress } from "./topic-consumer.ts";
 import { streamNameOf } from "./waiting-messages.ts";
 
@@ -166,8 +172,7 @@ export class StreamsRestore {
   async #finish({ range, name }: Filling): Promise<void> {
     const { streams } = this.#jsm;
     await streams.purge(name, { filter: GAP_SUBJECT });
-    const defaults = { duplicate_window: 0, subject_transform: undefined };
-    const info = await streams.update(name, defaults as unknown as StreamUpdateConfig);
+    const info = await streams.update(name, withoutTransform({ duplicate_window: 0 }));
     if (range.stream === "topics") await restoreProgress(this.#jsm, info, range);
   }
 }

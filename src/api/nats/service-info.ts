@@ -13,6 +13,8 @@ const NAME = "caxton";
 const DESCRIPTION = "Asks agents: request on caxton.v1.ask.<namespace>.<agent>.<key>";
 const TYPE = "io.nats.micro.v1";
 
+export const PING_SUBJECT = `$SRV.PING.${NAME}`;
+
 export class ServiceInfo {
   private readonly id: string;
   private readonly cluster: string;

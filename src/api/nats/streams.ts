@@ -12,6 +12,7 @@ import {
   type StoredMsg,
   type StreamConfig,
   type StreamInfo,
+  type StreamUpdateConfig,
 } from "@nats-io/jetstream";
 import { nanos } from "@nats-io/transport-node";
 import type { EarlierStream, StallLimits } from "../../actors/contract/index.ts";
@@ -201,6 +202,11 @@ async function setUp(
   await jsm.streams.update(wanted.name, config).catch((error: unknown) => {
     throw explained(error, wanted);
   });
+}
+
+/** Returns an update that also removes a stream's subject transform, which the client library's type has no value for. */
+export function withoutTransform(update: Partial<StreamUpdateConfig>): StreamUpdateConfig {
+  return { ...update, subject_transform: undefined } as unknown as StreamUpdateConfig;
 }
 
 export async function create(jsm: JetStreamManager, wanted: Wanted): Promise<StreamInfo> {

@@ -98,7 +98,8 @@ export class ArchivedSource implements PastSource {
     for (let { parent } = own; parent !== undefined;) {
       const { timeline: id, cut } = parent;
       const timeline = timelines.find((each) => each.id === id);
-      if (timeline === undefined) break;
+      // With another number of partitions, a partition had other actors.
+      if (timeline?.partitions !== own.partitions) break;
       const later = layers.at(-1)!.cut ?? cut;
       layers.push({
         reader: archive.reader(timeline),

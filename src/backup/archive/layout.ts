@@ -22,6 +22,8 @@ export interface TimelineParent {
   readonly atMs: number;
   /** Number of the last restored frame of each partition. */
   readonly cut: readonly number[];
+  /** Set if the server was not restored, but has left that timeline because it got more partitions. */
+  readonly isEnd?: true;
 }
 
 export interface Timeline extends ServerHead {

@@ -19,4 +19,5 @@ export interface OwnTimeline {
   };
 }
 
-export const OWN_TIMELINE = new JsonRecord<OwnTimeline>("backup/timeline");
+export const OWN_TIMELINE_KEY = "backup/timeline";
+export const OWN_TIMELINE = new JsonRecord<OwnTimeline>(OWN_TIMELINE_KEY);

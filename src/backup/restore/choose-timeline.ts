@@ -63,7 +63,13 @@ export function chooseTimeline(
 }
 
 function only(timelines: readonly SpannedTimeline[], toMs = Infinity): SpannedTimeline {
-  const existing = timelines.filter(({ createdAtMs }, i) => i === 0 || createdAtMs <= toMs);
+  const begun = timelines.filter(({ createdAtMs }, i) => i === 0 || createdAtMs <= toMs);
+  // A timeline that goes on after its end belongs to another server, of which the repartitioned one is a copy.
+  const hasEnded = ({ id, span }: SpannedTimeline): boolean =>
+    begun.some(
+      ({ parent }) => parent?.isEnd && parent.timeline === id && (span?.toMs ?? 0) <= parent.atMs,
+    );
+  const existing = begun.filter((timeline) => !hasEnded(timeline));
   if (existing.length === 1) return existing[0]!;
   const text = `The archive has ${existing.length} timelines that could be meant.`;
   throw new CaxtonError("RESTORE_TIMELINE_NEEDED", text, { findings: findingsOf(existing) });
@@ -85,8 +91,9 @@ function spanText({ span, parent, damage }: SpannedTimeline): string {
     ? `reaches from ${isoTime(span.fromMs)} to ${isoTime(span.toMs)}`
     : "has no complete base";
   if (damage !== undefined) return `${reach}, and its origin is unknown: its object is damaged`;
+  const origin = parent?.isEnd ? "has more partitions than" : "was restored from";
   return parent
-    ? `${reach}, and was restored from ${parent.timeline} as of ${isoTime(parent.atMs)}`
+    ? `${reach}, and ${origin} ${parent.timeline} as of ${isoTime(parent.atMs)}`
     : reach;
 }
 

@@ -12,7 +12,6 @@ import {
   decodeJson,
   encodeJson,
   type Log,
-  type RecordKey,
   type StoredRecord,
   type Stores,
 } from "../../storage/index.ts";
@@ -28,7 +27,7 @@ import {
   writeAgent,
   writeRevision,
 } from "../../actors/agent/index.ts";
-import { checkpointAsOf, frameAt, newestValidFrame } from "../../actors/log/index.ts";
+import { checkpointAsOf, frameAt, newestValidFrame, PROGRESS_KEY } from "../../actors/log/index.ts";
 import { revisionsOfCut } from "./cut-revisions.ts";
 import type { CutPartition } from "./find-cut.ts";
 import { cursorWithinLog, fitRecords } from "./fit-records.ts";
@@ -38,7 +37,6 @@ import { type StoresLayout, SurvivingData } from "./surviving-data.ts";
 import { UndoneErasures } from "./undone-erasures.ts";
 
 const PLANS_MAX = 3;
-const PROGRESS_KEY: RecordKey = "erasure/progress";
 
 /** A partition whose newest checkpoint is unusable. It replays up to `lastFrameNo` from an older checkpoint. */
 interface Fallback {

@@ -128,7 +128,7 @@ function firstForkMs(timelines: readonly SpannedTimeline[], timeline?: SpannedTi
   return Math.min(atMs, firstForkMs(timelines, parent));
 }
 
-/** Yields where each later erasure was logged. Frame numbers are comparable only if the timeline `continues` the restored logs. */
+/** Yields where each later erasure was logged. Frame numbers are comparable only if the timeline `continues` the restored logs. Heirs continue the numbers of their old partition. */
 function* laterTombstones(
   records: RecordValues,
   { ends, atMs, tombstones }: RestoredMoment,
@@ -142,7 +142,9 @@ function* laterTombstones(
     const hasFirst = (tombstones.get(id)?.atMs ?? 0) > forkMs;
     if (!continues && hasFirst && (tombstone.isRepeat === true || listed.has(id))) continue;
     const later = Object.entries(tombstone.positions).find(([partition, position]) =>
-      continues ? sequenceOf(position) > ends[Number(partition)]! : tombstone.atMs > atMs,
+      continues
+        ? sequenceOf(position) > ends[Number(partition) % ends.length]!
+        : tombstone.atMs > atMs,
     );
     if (later !== undefined && !isKeptId(id)) yield [id, Number(later[0]), sequenceOf(later[1])];
   }

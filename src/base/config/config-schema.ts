@@ -382,7 +382,7 @@ export const configSchema = z.strictObject({
         1,
         256,
         16,
-        "Number of partitions, a power of two. Can't change after the data directory is created.",
+        "Number of partitions, a power of two. Must be that of the stored data, which 'caxton storage repartition' can raise.",
       ).refine((value) => (value & (value - 1)) === 0, { error: "must be a power of two" }),
     })
     .prefault({}),

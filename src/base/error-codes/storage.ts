@@ -97,6 +97,13 @@ export const STORAGE_ERRORS = define({
     text: "A restore into this storage has not finished.",
     hint: "Run the same 'caxton backup restore' again, or wait until it has ended.",
   },
+  REPARTITION_REFUSED: {
+    grpc: "FAILED_PRECONDITION",
+    http: 409,
+    retryable: false,
+    text: "The partitions can't be split without a loss, so they are unchanged.",
+    hint: "Start the server with its present partitions.count, resolve the findings, and run 'caxton storage repartition' again.",
+  },
   AUDIT_DAMAGED: {
     grpc: "DATA_LOSS",
     http: 500,

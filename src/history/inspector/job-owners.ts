@@ -20,6 +20,8 @@ type Owners = { readonly [N in JobName]?: (request: JobRequest<N>) => string };
 const OWNERS: Owners = {
   verify: () => SERVER,
   excerpts: () => SERVER,
+  survey: () => SERVER,
+  split: () => SERVER,
   steps: ofActor,
   contents: ofActor,
   value: ofActor,

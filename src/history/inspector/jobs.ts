@@ -8,6 +8,7 @@ import { record } from "../shadow-replay/record-job.ts";
 import { rehearse } from "../shadow-replay/replay-job.ts";
 import { copyActor } from "../reverts/copy-actor.ts";
 import { replacementTurns, takenBack } from "../reverts/later-turns.ts";
+import { split, survey } from "../split/split-job.ts";
 import { stateChanges, trace } from "../traces/log-jobs.ts";
 import { contents, search, value, watch } from "../views/script-jobs.ts";
 import { steps } from "../views/steps-job.ts";
@@ -30,6 +31,8 @@ export const HISTORY_JOBS = {
   copyActor,
   takenBack,
   replacementTurns,
+  survey,
+  split,
 } satisfies Record<string, (past: Past, request: never) => AsyncIterable<unknown>>;
 
 type HistoryJobs = typeof HISTORY_JOBS;

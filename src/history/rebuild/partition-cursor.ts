@@ -34,6 +34,8 @@ export interface CursorPorts {
   readonly partitions: number;
   readonly incarnation: number;
   readonly signal?: AbortSignal | undefined;
+  /** By default, the state lacks the ids of clients' messages, which saves time and memory. */
+  readonly keepsClientIds?: boolean;
 }
 
 /** The cursor stops before the first entry that exceeds any of these limits. */
@@ -278,7 +280,7 @@ export class PartitionCursor {
 
 export async function recoveryAt<R extends PartitionRecovery>(
   Recovery: new (...of: ConstructorParameters<typeof PartitionRecovery>) => R,
-  { source, code, partitions, incarnation }: CursorPorts,
+  { source, code, partitions, incarnation, keepsClientIds = false }: CursorPorts,
   id: number,
   sha256: string | undefined,
 ): Promise<R> {
@@ -286,7 +288,7 @@ export async function recoveryAt<R extends PartitionRecovery>(
   if (sha256 !== undefined && content === undefined) throw noLongerKept("A checkpoint");
   return code.withRevisions(() => {
     const recovery = new Recovery({ id, partitions, incarnation }, code.revision);
-    recovery.state.local.keepsClientIds = false;
+    recovery.state.local.keepsClientIds = keepsClientIds;
     if (sha256 !== undefined) recovery.begin(sha256, asBuffer(content!));
     return recovery;
   });

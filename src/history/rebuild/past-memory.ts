@@ -37,6 +37,8 @@ export interface PastMemoryPorts {
   readonly readPack: PastSource["blobs"]["readRange"];
   /** Yields to other work. Rejects if the job was cancelled. */
   pause(): Promise<void>;
+  /** Gets the effects of the replayed turns of an actor that has short requests. */
+  readonly shortened?: ((effects: Buffer) => void) | undefined;
 }
 
 /** The snapshot and the turns from which the executor has built the current memory. */
@@ -168,6 +170,8 @@ export class PastMemory {
       if (result.kind === "failed") {
         throw new CaxtonError(result.code, `${built.actor.address}: ${result.reason}.`);
       }
+      if (result.kind === "ok" && result.effects !== undefined)
+        this.#ports.shortened?.(result.effects);
     }
     built.count += to - from;
     built.newest = numbers[to - 1]!;

@@ -68,7 +68,9 @@ export class Seek {
         if (point.timeMs < this.earliestMs)
           throw this.#tooOld(new Date(point.timeMs).toISOString());
         await this.#begin(starts.findLastIndex(({ timeMs }) => timeMs <= point.timeMs));
-        return this.#cursor.timeMs > point.timeMs ? this.#beforeLife() : this.#pass(point);
+        if (this.#cursor.timeMs <= point.timeMs) return this.#pass(point);
+        this.#beforeLife();
+        return undefined;
       case "position":
         return this.#toPosition(point.position);
       case "turn":
@@ -93,7 +95,7 @@ export class Seek {
   }
 
   /** Called for a time before the actor's life, with the cursor where that begins. The actor exists there only if it has taken over mail. */
-  #beforeLife(): undefined {
+  #beforeLife(): void {
     if (this.#cursor.state.actorByAddress(this.#address) === undefined) return;
     const since = new Date(this.#cursor.timeMs).toISOString();
     const text = `The present actor ${plainAddress(this.#address)} exists only since ${since}.`;

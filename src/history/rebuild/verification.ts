@@ -4,18 +4,13 @@
  */
 import type { VerifyItem, VerifyRequest } from "../../base/backup-verification.ts";
 import { supports } from "../../base/cluster-version.ts";
-import { type ErrorCode, CaxtonError, hasCode } from "../../base/errors.ts";
+import { type ErrorCode, CaxtonError } from "../../base/errors.ts";
 import { ENTRY_CHECKPOINT, ENTRY_CONTROL, ENTRY_UPGRADE } from "../../storage/frame-codec.ts";
 import { IGNORED_ENTRIES, visitEntryAt } from "../../storage/frame-entries.ts";
-import {
-  type Actor,
-  ActorImages,
-  decodeControl,
-  logPosition,
-} from "../../actors/partition/index.ts";
+import { type Actor, decodeControl, logPosition } from "../../actors/partition/index.ts";
 import { PartitionCursor } from "./partition-cursor.ts";
-import { PastMemory } from "./past-memory.ts";
 import type { Past } from "./past.ts";
+import { Snapshots } from "./snapshots.ts";
 import type { HistoryStart } from "./source.ts";
 
 /** Turns are replayed after this many bytes of frames, while the cursor still has those frames in memory. */
@@ -58,8 +53,8 @@ class SpanCheck {
   readonly cursor: PartitionCursor;
   readonly #past: Past;
   readonly #replay: boolean;
-  /** In-memory packs with the snapshots taken after replays, so that no turn runs twice. */
-  readonly #packs = new Map<string, Uint8Array>();
+  /** Taken after replays, so that no turn runs twice. */
+  readonly #snapshots: Snapshots;
   readonly #diverged = new Set<Actor>();
 
   constructor(past: Past, partition: number, replay: boolean) {
@@ -68,6 +63,7 @@ class SpanCheck {
       throw new CaxtonError("STORAGE_CORRUPT", reason);
     };
     this.#past = past;
+    this.#snapshots = new Snapshots(past, this.cursor);
     this.#replay = replay;
   }
 
@@ -141,48 +137,12 @@ class SpanCheck {
   }
 
   async *#runTurns(actors: readonly Actor[]): AsyncGenerator<VerifyItem> {
-    const { cursor } = this;
-    const { executor, code, ports } = this.#past;
-    const readPack = async (sha256: string, offset: number, length: number) =>
-      this.#packs.get(sha256)?.subarray(offset, offset + length) ??
-      ports.source.blobs.readRange(sha256, offset, length);
-    const memory = new PastMemory(
-      { executor, code, readPack, pause: () => this.#past.pause() },
-      cursor,
-    );
-    const images = this.#images();
-    for (const actor of actors) {
-      this.#ranUntil.set(actor, actor.turns.newest);
-      try {
-        await memory.load(actor);
-        images.take(actor);
-      } catch (thrown) {
-        if (!hasCode(thrown, "REPLAY_DIVERGED") && !hasCode(thrown, "SNAPSHOT_DAMAGED"))
-          throw thrown;
-        this.#diverged.add(actor);
-        yield {
-          kind: "fault",
-          partition: cursor.partition,
-          code: thrown.code,
-          reason: thrown.message,
-        };
-      }
+    for (const actor of actors) this.#ranUntil.set(actor, actor.turns.newest);
+    for await (const { actor, error } of this.#snapshots.take(actors)) {
+      this.#diverged.add(actor);
+      const { partition } = this.cursor;
+      yield { kind: "fault", partition, code: error.code, reason: error.message };
     }
-    memory.release();
-    images.flush();
-  }
-
-  #images(): ActorImages {
-    const { state, partition } = this.cursor;
-    return new ActorImages(state, { partition, incarnation: 0, epoch: 0 }, this.#past.executor, {
-      store: (content, stored) => {
-        const name = `taken ${state.images.newest}`;
-        this.#packs.set(name, Uint8Array.from(content));
-        stored(name);
-      },
-      canStore: () => true,
-      fetch: () => undefined,
-    });
   }
 
   /** Frees the packs and the positions of turns that no replay needs any more. */
@@ -194,7 +154,7 @@ class SpanCheck {
       used.add(image?.ref.pack.sha256);
       oldestTurn = Math.min(oldestTurn, turns.numbers()[0] ?? Infinity);
     }
-    for (const name of this.#packs.keys()) if (!used.has(name)) this.#packs.delete(name);
+    this.#snapshots.keepOnly(used);
     if (this.#replay) actors.forgetTurns(oldestTurn);
   }
 }

@@ -17,6 +17,7 @@ import {
   SUBJECTS_OVERLAP,
 } from "../../base/nats/jetstream-errors.ts";
 import type { Subjects } from "../../base/nats/subjects.ts";
+import { partitionCountHint } from "../repartition-record.ts";
 import {
   type JetStreamApi,
   JetStreamRefusal,
@@ -58,6 +59,37 @@ export async function setUpLayout(api: JetStreamApi, options: LayoutOptions): Pr
   }
   for (const { info, config } of found.existing) await resize(api, info, config, options);
   return found.missing.length > 0;
+}
+
+/**
+ * Changes the streams to a larger number of partitions, if `isDecided` says that a repartition needs it. Several nodes may do this at the same time, and
+ * any of them may be killed. The record stream is changed last, so it says whether the others are complete.
+ */
+export async function growLayout(
+  api: JetStreamApi,
+  options: LayoutOptions,
+  isDecided: () => Promise<boolean>,
+): Promise<void> {
+  const { subjects, partitions } = options;
+  const records = await api.streamInfoIfAny(subjects.recordStream);
+  const isSmaller = Number(records?.config.metadata?.[PARTITIONS_KEY]) < partitions;
+  if (!isSmaller || !(await isDecided())) return;
+  for (const wanted of wantedStreams(options)) {
+    const info = await api.streamInfoIfAny(wanted.name);
+    if (info === undefined) {
+      // With the nodes' own servers, the configured number of replicas may not be reached yet.
+      await create(api, { ...wanted, num_replicas: records!.config.num_replicas }, options);
+      continue;
+    }
+    const config = {
+      ...info.config,
+      subjects: [...new Set([...info.config.subjects, ...wanted.subjects])],
+      metadata: { ...info.config.metadata, [PARTITIONS_KEY]: String(partitions) },
+    };
+    // The existing logs come first, so the new ones get the space that these have given up.
+    await api.updateStream(config);
+    await resize(api, { ...info, config }, wanted, options);
+  }
 }
 
 /** See `Storage`. */
@@ -173,7 +205,7 @@ function compare({ config }: StreamInfo, wanted: StreamConfig): void {
   const wantedPartitions = wanted.metadata?.[PARTITIONS_KEY];
   if (partitions !== wantedPartitions) {
     const text = `The streams have ${partitions} partitions, but the configuration has ${wantedPartitions}.`;
-    throw layoutError(text, `Set partitions.count to ${partitions}. It can't be changed.`);
+    throw layoutError(text, partitionCountHint(Number(partitions), Number(wantedPartitions)));
   }
   for (const { key, fix } of COMPARED) {
     const is = printed(config[key]);

@@ -8,12 +8,13 @@ import { inboxPrefixOf, type Subjects, subjectsOf } from "../../base/nats/subjec
 import { type TaskLog, Tasks } from "../../base/tasks.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import type { Durability, Storage } from "../port.ts";
+import { REPARTITION } from "../repartition-record.ts";
 import { WriteGate } from "../write-gate.ts";
 import { JetStreamBlobs } from "./blobs/blob-store.ts";
 import { startSweep } from "./blobs/blob-sweep.ts";
 import { JetStreamApi, JetStreamRefusal } from "./client/jetstream-api.ts";
 import { incompleteCopies } from "./incomplete-copies.ts";
-import { requireClusterVersion, setUpLayout } from "./layout.ts";
+import { growLayout, requireClusterVersion, setUpLayout } from "./layout.ts";
 import { startAddingReplicas, streamsOfCluster } from "./missing-replicas.ts";
 import { NatsLink } from "./client/nats-link.ts";
 import { type LogOptions, openLog } from "./log/open-log.ts";
@@ -140,6 +141,11 @@ async function openInTime(engine: EngineOptions, durability: Durability): Promis
 
 async function openEngine(engine: EngineOptions, durability: Durability): Promise<Storage> {
   const { api, subjects, gate, layout, frameBytesMax, tasks } = engine;
+  const records = new JetStreamRecords({ api, subjects, gate, valueBytesMax: frameBytesMax });
+  await growLayout(api, layout, async () => {
+    const { value: begun } = await REPARTITION.read({ records });
+    return begun?.plan !== undefined && begun.partitions === layout.partitions;
+  });
   const created = await setUpLayout(api, layout);
   const logs = subjects.logStreams(layout.partitions).map(({ stream }) => stream);
   const streams = [...logs, subjects.blobStream, subjects.recordStream];
@@ -152,7 +158,6 @@ async function openEngine(engine: EngineOptions, durability: Durability): Promis
   const hasAddedReplicas = hasOwnServers
     ? startAddingReplicas(api, subjects.cluster, replicas, tasks)
     : undefined;
-  const records = new JetStreamRecords({ api, subjects, gate, valueBytesMax: frameBytesMax });
   const blobs = new JetStreamBlobs({ api, subjects, gate, lastSequenceAtOpen });
   const stopSweep = startSweep(api, subjects, tasks, engine.abandonedMs);
   // Checks that the servers still have all acknowledged frames. An append would detect a loss. But a partition without appends can lose its

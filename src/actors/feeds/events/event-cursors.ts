@@ -4,6 +4,7 @@ import {
   encodeJson,
   JsonRecord,
   type Log,
+  type RecordKey,
   type Storage,
 } from "../../../storage/index.ts";
 import type { Cursors } from "../../contract/events.ts";
@@ -16,10 +17,16 @@ const CURSOR_PREFIX = "events/";
 
 interface SavedCursor {
   readonly frame: number;
+  /** Set by a repartition: the cursor that must be reached first, because that partition has older events of this partition's actors. */
+  readonly after?: { readonly partition: number; readonly frame: number } | undefined;
+}
+
+export function cursorKeyOf(name: string, partition: number): RecordKey {
+  return `${CURSOR_PREFIX}${name}/${partition}`;
 }
 
 export function cursorOf(name: string, partition: number): JsonRecord<SavedCursor> {
-  return new JsonRecord(`${CURSOR_PREFIX}${name}/${partition}`);
+  return new JsonRecord(cursorKeyOf(name, partition));
 }
 
 /** Returns the partition of a cursor's record key, or undefined for any other key. */

@@ -134,7 +134,8 @@ export class EventFeed implements EventOperations {
       const to = await storage.log.lastSequence(partition);
       const range = { partition, from: cursor + 1, to };
       const { floor, passed } = await findUndelivered(storage.log, range);
-      if (passed > cursor) await cursorOf(name, partition).write(storage, { frame: passed }, null);
+      if (passed > cursor)
+        await cursorOf(name, partition).update(storage, (saved) => ({ ...saved, frame: passed }));
       return floor;
     } catch (error) {
       const facts = { err: ensureError(error), partition };
@@ -188,16 +189,18 @@ export class EventFeed implements EventOperations {
     partition: number,
     delivery: Delivery,
   ): Promise<number> {
-    const { scheduler, logger } = this.options;
+    const { scheduler, logger, storage } = this.options;
     for (;;) {
       try {
-        return await this.readCursor(name, partition);
+        const { after } = (await cursorOf(name, partition).read(storage)).value ?? {};
+        const isDue = !after || (await this.readCursor(name, after.partition)) >= after.frame;
+        if (isDue) return await this.readCursor(name, partition);
       } catch (error) {
         const facts = { err: ensureError(error), partition };
         logger.warn(facts, "delayed event delivery: the cursor is not readable");
-        if (delivery.isStopped) return 0;
-        await pause(scheduler, SAVE_MS);
       }
+      if (delivery.isStopped) return 0;
+      await pause(scheduler, SAVE_MS);
     }
   }
 

@@ -8,7 +8,6 @@
  * 2. A new image of an actor replaces the actor's older image when the pack with the new image is durable. Until then,
  *    the actor's turn index keeps all turns since the older image.
  */
-import { supports } from "../../../base/cluster-version.ts";
 import type { BinaryWriter } from "../../message/binary.ts";
 import type { BlobPorts } from "../state/blob-ports.ts";
 import type { TurnExecutor } from "../turns/turn-batch.ts";
@@ -18,7 +17,7 @@ import { readImage } from "../state/image-compression.ts";
 import { PACK_BYTES_MAX } from "../state/image-packs.ts";
 import type { ImagePacks, ImageRef, PackIdentity } from "../state/image-packs.ts";
 import type { PartitionState } from "../state/partition-state.ts";
-import { ownerHashOf } from "../state/pack-owners.ts";
+import { ownersOf } from "../state/pack-owners.ts";
 
 type ImageState = Pick<PartitionState, "images" | "actorByAddress" | "clusterVersion">;
 
@@ -74,13 +73,11 @@ export class ActorImages {
   }
 
   private write(
-    { address, agent }: Actor,
+    { address }: Actor,
     revision: number | undefined,
     write: (writer: BinaryWriter) => void,
   ): ImageRef {
-    const listsOwners = supports(this.state.clusterVersion, "sleepers");
-    const owners = listsOwners ? [address, agent.name].map(ownerHashOf) : undefined;
-    return this.packs.add(write, revision, this.identity, owners);
+    return this.packs.add(write, revision, this.identity, ownersOf(this.state, address));
   }
 
   /** Stores the pack that is being filled. The next image begins a new pack. */

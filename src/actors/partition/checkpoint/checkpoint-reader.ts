@@ -71,10 +71,18 @@ class CheckpointReader {
     this.rest();
     if (this.version >= 9) readFlags(reader, agents, actors);
     if (this.version >= 10) this.namespaces();
+    if (this.version >= 12) this.checkCount(reader.u32());
     if (this.version >= 12) readSleepers(reader, state, agents, () => this.readRevision());
     if (this.version >= 11 && !reader.isAtEnd) this.receipts();
     reader.end();
     return log;
+  }
+
+  /** With another number of partitions, messages would reach partitions that lack their receivers. */
+  private checkCount(partitions: number): void {
+    if (partitions === this.state.partitions) return;
+    const text = `A checkpoint is one of ${partitions} partitions, not of ${this.state.partitions}.`;
+    throw new CaxtonError("STORAGE_CORRUPT", text);
   }
 
   private receipts(): void {

@@ -55,6 +55,9 @@ export interface WrittenCheckpoint {
   readonly revisions: ReadonlySet<number>;
 }
 
+/** The partition that can read a checkpoint. */
+type Place = Pick<PartitionState, "id" | "partitions">;
+
 class CheckpointWriter {
   private readonly state: PartitionState;
   private readonly writer = new GradualWriter();
@@ -68,7 +71,7 @@ class CheckpointWriter {
     this.logFloor = stateFrameNo + 1;
   }
 
-  write(log: PartitionLogEnd, all: Iterable<Actor>): WrittenCheckpoint {
+  write(log: PartitionLogEnd, all: Iterable<Actor>, place: Place): WrittenCheckpoint {
     const { state, writer } = this;
     const agents = [...state.agents.values()];
     const actors = [...all].filter((actor) => !actor.agent.isEphemeral);
@@ -80,7 +83,7 @@ class CheckpointWriter {
     } else writer.u32(actors.some((actor) => actor.shortRequests > 0) ? 7 : 6);
     // The id makes the checkpoints of two partitions with equal state different blobs. If they were the same blob, one
     // partition could delete the checkpoint of the other.
-    writer.u32(state.id);
+    writer.u32(place.id);
     writer.f64(log.lastFrameNo);
     writer.u32(log.lastCrc);
     writer.u32(log.epoch);
@@ -142,8 +145,10 @@ class CheckpointWriter {
     this.rest();
     if (this.has("rollouts")) writeFlags(writer, agents, actors);
     if (this.has("namespaces")) this.namespaces();
-    if (this.has("sleepers"))
+    if (this.has("sleepers")) {
+      writer.u32(place.partitions);
       writeSleepers(writer, state.sleepers, agents, (of) => this.revision(of));
+    }
     if (this.has("webhookReceipts")) this.receipts();
     const { logFloor, oldestTurn, revisions } = this;
     return { content: writer.content(), logFloor, packs: this.packs, oldestTurn, revisions };
@@ -380,6 +385,7 @@ export function writeCheckpoint(
   state: PartitionState,
   log: PartitionLogEnd,
   actors: Iterable<Actor> = state.actors,
+  place: Place = state,
 ): WrittenCheckpoint {
-  return new CheckpointWriter(state, log.lastFrameNo).write(log, actors);
+  return new CheckpointWriter(state, log.lastFrameNo).write(log, actors, place);
 }

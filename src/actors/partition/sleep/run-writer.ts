@@ -45,8 +45,14 @@ export class RunWriter {
       this.add(entry);
       if ((i + 1) % STEP_ENTRIES === 0) yield isStored;
     }
-    this.#flush();
+    const run = this.end();
     yield isStored;
+    return run;
+  }
+
+  /** Stores the last part. The run is complete once `isStoring` is false. */
+  end(): IndexRun {
+    this.#flush();
     return this.#parts;
   }
 

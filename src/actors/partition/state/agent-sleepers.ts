@@ -120,6 +120,14 @@ export class AgentSleepers {
     return cohort;
   }
 
+  clearCounts(): void {
+    this.count = 0;
+    for (const name of TOTALS) this.totals[name] = 0;
+    this.packBytes.clear();
+    for (const cohort of this.cohorts.values())
+      Object.assign(cohort, { actors: 0, handlers: 0, examples: [] });
+  }
+
   /** Removes the empty cohorts, and the deployments that no sleeper has missed. Not called while records are being written. */
   prune(): void {
     for (const [key, { id, actors }] of this.#byTraits) {

@@ -280,6 +280,14 @@ export class ClientIds {
     }
   }
 
+  /** Deletes the ids whose keys fail the test. */
+  keepOnly(isKept: (key: string) => boolean): void {
+    this.superseded.forgetAll((key) => !isKept(key));
+    for (const entry of [...this.series.entries.values(), ...this.entries.values()])
+      if (!isKept(entry.key)) this.forget(entry);
+    for (const entry of this.webhooks.values()) if (!isKept(entry.key)) this.webhooks.forget(entry);
+  }
+
   /** Keeps a series' newest number under a key without the deleted receiver, so that a late copy of an earlier message still has no effect. */
   private keepNumber(entry: ClientEntry): void {
     if (!("series" in entry)) return;

@@ -131,6 +131,12 @@ export function receiverIn(key: string): string {
   return key.slice(0, key.indexOf(SEPARATOR));
 }
 
+/** Returns the receiver, or undefined if the key is unscoped or its receiver was deleted. */
+export function actorIn(key: string): string | undefined {
+  const hasNone = isUnscoped(key) || isErased(key) || key === withoutReceiver(key);
+  return hasNone ? undefined : receiverIn(key);
+}
+
 export function idIn(key: string): string {
   return key.split(SEPARATOR, 3)[2] ?? "";
 }

@@ -1,5 +1,7 @@
 /** The end of a pack, which lists the hashes of the actors and agents whose data the pack holds. An erasure finds by it which packs to replace. */
 import { crc32 } from "node:zlib";
+import { supports } from "../../../base/cluster-version.ts";
+import { agentOf } from "../../message/address.ts";
 import type { BinaryWriter } from "../../message/binary.ts";
 import type { BlobPart } from "./blob-ports.ts";
 import { PART_MAGIC } from "./index/index-part.ts";
@@ -13,6 +15,15 @@ const END_BYTES = 12;
 /** `name` is an actor's address or an agent's name. */
 export function ownerHashOf(name: string): number {
   return crc32(name);
+}
+
+/** Returns the hashes that a pack with an actor's data lists. Undefined below cluster version 9. */
+export function ownersOf(
+  { clusterVersion }: { readonly clusterVersion: number },
+  address: string,
+): number[] | undefined {
+  if (!supports(clusterVersion, "sleepers")) return undefined;
+  return [address, agentOf(address)].map(ownerHashOf);
 }
 
 export function writeOwners(writer: BinaryWriter, hashes: ReadonlySet<number>): void {

@@ -113,6 +113,15 @@ export function dropSleepers(state: PartitionState, share: AgentShare): void {
   share.sleepers = undefined;
 }
 
+/** Sets all counts of sleepers to zero, and keeps their cohorts, so that some of them can be counted again. */
+export function uncountSleepers(state: PartitionState): void {
+  for (const share of state.agents.values()) {
+    if (share.sleepers !== undefined) addTotals(state, share, share.sleepers.totals, -1);
+    share.sleepers?.clearCounts();
+  }
+  state.sleepers.count = 0;
+}
+
 /** Records that the next erasure round must replace the blobs that have held the actor or agent. Earlier packs don't list their owners. */
 export function markErased(state: PartitionState, name: string): void {
   if (supports(state.clusterVersion, "sleepers")) state.sleepers.erased.add(name);

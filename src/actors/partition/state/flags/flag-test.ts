@@ -122,6 +122,16 @@ export class FlagTest {
     return group;
   }
 
+  /** Keeps the groups and the outcomes, because actors reference them. */
+  clearCounts(): void {
+    this.counts.outcomesIgnored = 0;
+    for (const sums of this.counts.groups.flatMap((group) => [group, group.final ?? group])) {
+      sums.actors = sums.outcomes.length = 0;
+      sums.totals.fill(0);
+      sums.squares.fill(0);
+    }
+  }
+
   /** Returns the index of an outcome, or -1 if it is not counted. */
   outcomeIndex(name: string): number {
     const { outcomes } = this.counts;

@@ -1,0 +1,181 @@
+/**
+ * Prepares a larger number of partitions on storage that no node uses. It adds only blobs, which nothing references until the plan is carried out.
+ */
+import { hash } from "node:crypto";
+import { asBuffer } from "../../base/bytes.ts";
+import { sum } from "../../base/collections/long-lists.ts";
+import type { NodeLimits } from "../../base/config/config-schema.ts";
+import { CaxtonError, type Finding, FINDINGS_MAX } from "../../base/errors.ts";
+import { systemScheduler } from "../../base/scheduler.ts";
+import { readFrameHeader } from "../../storage/frame-codec.ts";
+import { LOSS_ACCEPTED_RECORD, type NodeIdentity, type Stores } from "../../storage/index.ts";
+import type { StreamPosition } from "../../actors/contract/index.ts";
+import { checkpointAsOf, frameAt, missingNumbers, TombstoneStore } from "../../actors/log/index.ts";
+import { Inspector, storedSource, type Survey, type SurveyRequest } from "../../history/index.ts";
+import { type HeirPlan, type RepartitionPlan, storedFrames } from "./finish-repartition.ts";
+import { type PlannedHeir, planRecords } from "./plan-records.ts";
+
+export interface RepartitionRequest {
+  readonly identity: NodeIdentity;
+  /** The new number of partitions. */
+  readonly partitions: number;
+  readonly limits: NodeLimits;
+  /** The consumer of events. Undefined if the server publishes none. */
+  readonly eventConsumer: string | undefined;
+  /** Reads and checks everything, and stores nothing. */
+  readonly isDryRun: boolean;
+  /** Whether sends of NATS clients wait for a partition at this position. */
+  hasWaitingSends(partition: number, position: StreamPosition): Promise<boolean>;
+  progress(done: number, of: number): void;
+}
+
+export interface PlannedRepartition {
+  readonly plan: RepartitionPlan;
+  /** For each old partition, the last frame, and the oldest that undelivered events still need. */
+  readonly logs: readonly { readonly lastFrameNo: number; readonly floor: number }[];
+  readonly actors: number;
+  readonly messagesInFlight: number;
+  readonly blobBytes: number;
+}
+
+const START_HINT = "Start the server with its present partitions.count, and stop it again.";
+
+/** Rejects with REPARTITION_REFUSED if something would not survive. */
+export async function planRepartition(
+  stores: Stores,
+  request: RepartitionRequest,
+): Promise<PlannedRepartition> {
+  const { identity, limits } = request;
+  const inspector = new Inspector({
+    start: { ...identity, limits, keepsUp: true },
+    source: storedSource(stores),
+    bounds: () => Promise.resolve({ position: 0, timeMs: 0 }),
+    scheduler: systemScheduler,
+  });
+  try {
+    return await new Planner(stores, request, inspector).plan();
+  } finally {
+    await inspector.stop();
+  }
+}
+
+interface Surveyed extends Survey {
+  readonly request: SurveyRequest;
+  readonly lastFrameNo: number;
+}
+
+class Planner {
+  readonly #stores: Stores;
+  readonly #request: RepartitionRequest;
+  readonly #inspector: Inspector;
+  readonly #heirs: (HeirPlan & PlannedHeir)[] = [];
+  readonly #totals = { actors: 0, messagesInFlight: 0, blobBytes: 0 };
+
+  constructor(stores: Stores, request: RepartitionRequest, inspector: Inspector) {
+    this.#stores = stores;
+    this.#request = request;
+    this.#inspector = inspector;
+  }
+
+  async plan(): Promise<PlannedRepartition> {
+    const { identity, partitions, eventConsumer } = this.#request;
+    const surveys: Surveyed[] = [];
+    for (let partition = 0; partition < identity.partitions; partition++)
+      surveys.push(await this.#survey(partition));
+    refuse([...(await this.#obstacles(surveys)), ...surveys.flatMap((each) => each.obstacles)]);
+    const obstacles: Finding[] = [];
+    for (const survey of surveys)
+      for await (const each of this.#split(survey, surveys)) obstacles.push(each);
+    refuse(obstacles);
+    const ends = surveys.map(({ lastFrameNo }) => lastFrameNo);
+    const heirs = this.#heirs;
+    const { records, floors } = await planRecords(this.#stores, {
+      identity,
+      partitions,
+      eventConsumer,
+      ends,
+      heirs,
+    });
+    return {
+      plan: { heirs: heirs.map(({ checkpoint: _, ...heir }) => heir), records },
+      logs: ends.map((lastFrameNo, partition) => ({ lastFrameNo, floor: floors[partition]! })),
+      ...this.#totals,
+    };
+  }
+
+  async #survey(partition: number): Promise<Surveyed> {
+    const { log } = this.#stores;
+    const lastFrameNo = await log.lastSequence(partition);
+    const { stateFrameNo = 0, sha256 } = (await checkpointAsOf(log, partition, lastFrameNo)) ?? {};
+    const start = { stateFrameNo, sha256, timeMs: 0 };
+    const request = { partition, start, partitions: this.#request.partitions };
+    return { ...(await this.#inspector.first("survey", request)), request, lastFrameNo };
+  }
+
+  /** Finds work that only a running server can finish. */
+  async #obstacles(surveys: readonly Surveyed[]): Promise<Finding[]> {
+    const found: Finding[] = [];
+    const hasLostFrames = surveys.some((each) => {
+      const { received, sent } = missingNumbers(each, surveys);
+      return received.length + sent.length > 0;
+    });
+    if (hasLostFrames || (await this.#stores.records.get(LOSS_ACCEPTED_RECORD)))
+      found.push({ at: "log", message: "has lost its newest frames", hint: START_HINT });
+    const { tombstones } = await new TombstoneStore(this.#stores).read();
+    if ([...tombstones].some(([, { pending }]) => pending !== undefined))
+      found.push({ at: "erasure", message: "a deletion was interrupted", hint: START_HINT });
+    for (const { partition, stream } of surveys) {
+      if (!(await this.#request.hasWaitingSends(partition, stream))) continue;
+      found.push({
+        at: "NATS",
+        message: "sends of NATS clients wait for their receivers",
+        hint: "Stop these clients. Then start the server with its present partitions.count, and stop it when it has accepted the sends.",
+      });
+      break;
+    }
+    return found;
+  }
+
+  /** Yields the obstacles that only show while the actors are read. */
+  async *#split(survey: Surveyed, all: readonly Surveyed[]): AsyncGenerator<Finding> {
+    const { partition, request, lastFrameNo } = survey;
+    const last = await frameAt(this.#stores.log, partition, lastFrameNo);
+    // The heirs of a partition that was never opened begin empty.
+    if (last === undefined) return;
+    const { epoch, payloadCrc } = readFrameHeader(last);
+    const log = { lastFrameNo, lastCrc: payloadCrc, epoch };
+    const accepted = all.map(({ cursors }) => new Map(cursors).get(partition) ?? 0);
+    const totals = this.#totals;
+    const actors = sum(all.map((each) => each.actors));
+    for await (const item of this.#inspector.run("split", { ...request, log, accepted })) {
+      if (item.kind === "obstacle") yield item.finding;
+      else if (item.kind === "blob") await this.#store(item.content);
+      else if (item.kind === "moved")
+        this.#request.progress((totals.actors += item.actors), actors);
+      else {
+        totals.messagesInFlight += item.messages;
+        const frames = await this.#store(storedFrames(item.frames.map((frame) => asBuffer(frame))));
+        const { checkpoint } = item;
+        this.#heirs.push({
+          partition: item.partition,
+          firstFrameNo: lastFrameNo + 1,
+          frames,
+          checkpoint,
+        });
+      }
+    }
+  }
+
+  async #store(content: Uint8Array): Promise<string> {
+    this.#totals.blobBytes += content.length;
+    return this.#request.isDryRun ? hash("sha256", content) : this.#stores.blobs.put(content);
+  }
+}
+
+function refuse(obstacles: readonly Finding[]): void {
+  // All partitions report the same supervision groups.
+  const distinct = new Map(obstacles.map((each) => [`${each.at} ${each.message}`, each]));
+  if (distinct.size === 0) return;
+  const findings = [...distinct.values()].slice(0, FINDINGS_MAX);
+  throw new CaxtonError("REPARTITION_REFUSED", undefined, { findings });
+}

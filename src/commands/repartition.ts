@@ -1,0 +1,64 @@
+/** Raises the number of partitions of stored data, for `caxton storage repartition` and `caxton backup restore`. */
+import { EVENT_CONSUMER, StoppedGateway } from "../api/index.ts";
+import { decideRepartition, finishRepartition } from "../backup/index.ts";
+import type { Config } from "../base/config/config-schema.ts";
+import { hasCode, invalidConfig } from "../base/errors.ts";
+import { rareNotes } from "../base/progress-notes.ts";
+import { nodeIdentity } from "../actors/log/index.ts";
+import { faultPoint } from "../node/index.ts";
+import { type OpenedStorage, openStorage, partitionsOf, REPARTITION } from "../storage/index.ts";
+import { offlineOptions } from "./offline-options.ts";
+
+/** `config` has the present number of partitions, or the new one after an interrupted run. Returns the lines to print. */
+export async function repartition(
+  config: Config,
+  partitions: number,
+  isDryRun: boolean,
+): Promise<string[]> {
+  const open = (count: number): Promise<OpenedStorage> =>
+    openStorage(offlineOptions({ ...config, partitions: { count } }));
+  const before = await open(config.partitions.count).catch((error: unknown) => {
+    // An earlier run may have changed the streams already.
+    if (!hasCode(error, "STORAGE_LAYOUT") || isDryRun) throw error;
+    return open(partitions).catch(() => Promise.reject(error));
+  });
+  const lines = await decide(before, config, partitions, isDryRun).finally(() => before.close());
+  if (isDryRun) return lines;
+  const after = await open(partitions);
+  await finishRepartition(after.storage, partitions, faultPoint(process.env).faultPoint);
+  await after.close();
+  return lines;
+}
+
+async function decide(
+  { storage, nats }: OpenedStorage,
+  config: Config,
+  partitions: number,
+  isDryRun: boolean,
+): Promise<string[]> {
+  const { value: begun } = await REPARTITION.read(storage);
+  const from = begun?.plan === undefined ? await partitionsOf(storage) : begun.partitions;
+  if (from === partitions) return [`The data has ${partitions} partitions already`];
+  if (from > partitions || begun?.plan !== undefined) {
+    const hint = `The number can only be raised. Run the command with --partitions ${from} first, if it was interrupted.`;
+    throw invalidConfig({ at: "--partitions", message: `the data has ${from} partitions`, hint });
+  }
+  const gateway = nats && new StoppedGateway(nats.connection, config.storage.nats);
+  const note = rareNotes((text) => process.stderr.write(`${text}\n`));
+  const { actors, messagesInFlight, blobBytes } = await decideRepartition(storage, {
+    identity: await nodeIdentity(storage, from),
+    partitions,
+    limits: config.limits,
+    eventConsumer: gateway && EVENT_CONSUMER,
+    isDryRun,
+    isInUse: async () => (await gateway?.isInUse()) === true,
+    closeSends: async () => gateway?.closeSends(),
+    hasWaitingSends: async (...of) => (await gateway?.hasWaitingSends(...of)) === true,
+    progress: (done, of) => note(`Moved ${done} of ${of} actors`),
+    ...faultPoint(process.env),
+  });
+  const what = `${from} partitions into ${partitions}, with ${actors} actors and ${messagesInFlight} messages in flight`;
+  return isDryRun
+    ? [`Would split ${what}`, `That needs ${blobBytes} bytes of free space. Changed nothing`]
+    : [`Split ${what}`];
+}
