@@ -21,6 +21,7 @@ import type { SendStream } from "./send-stream.ts";
 import { Shadow } from "./shadow.ts";
 import { REENTRANT } from "./agents.ts";
 import { ACTORS_MAX, checkCounts } from "./quotas.ts";
+import { checkSplit } from "./split-check.ts";
 import { clientIds, difference } from "./state-dump.ts";
 import type { Swarm } from "./swarm.ts";
 
@@ -148,6 +149,7 @@ export class Checks {
     const { blob } = this.ports;
     const found = difference(awakeCopyOf(processor.state, revision, blob), shadow.state, shadow);
     promise(found === undefined, () => `partition ${processor.id}: ${found ?? ""}`);
+    checkSplit(processor.state, revision, blob);
   }
 
   private noteSleepers({ agents }: PartitionState): void {

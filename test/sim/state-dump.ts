@@ -13,7 +13,7 @@ const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
  * Returns the state without readings of the clock (times of restarts and dead letters), and without changes that reach
  * the log late (acknowledged sends, expired client ids).
  */
-function dumpState(state: PartitionState): Record<string, unknown> {
+export function dumpState(state: PartitionState): Record<string, unknown> {
   const durable = [...state.actors].filter((actor) => !actor.agent.isEphemeral);
   const isDurable = ({ actor }: { actor: Actor }): boolean => !actor.agent.isEphemeral;
   const agents = [...state.agents.values()].filter((agent) => !agent.isEphemeral);

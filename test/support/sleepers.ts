@@ -10,7 +10,7 @@ import type { PartitionState } from "../../src/actors/partition/state/partition-
 
 export type BlobOf = (sha256: string) => Uint8Array | undefined;
 
-function readNow<T>(reading: BlobReading<T>, blobOf: BlobOf): T {
+export function readNow<T>(reading: BlobReading<T>, blobOf: BlobOf): T {
   let step = reading.next();
   while (step.done !== true) {
     const { sha256, offset, length } = step.value;
