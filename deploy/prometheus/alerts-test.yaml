@@ -33,8 +33,8 @@ tests:
           series: 'caxton_dead_letters_added_total{job="caxton", instance="a"}',
           values: 0x20 1x200,
         }
-      - { series: 'caxton_storage_bytes{job="caxton", instance="a"}', values: 0+1x200 }
-      - { series: 'caxton_storage_bytes_max{job="caxton", instance="a"}', values: 100x200 }
+      - { series: 'caxton_storage_log_bytes{job="caxton", instance="a"}', values: 0+1x200 }
+      - { series: 'caxton_storage_log_bytes_max{job="caxton", instance="a"}', values: 100x200 }
     alert_rule_test:
       - { eval_time: 4m, alertname: CaxtonDeadLetters }
       - eval_time: 7m

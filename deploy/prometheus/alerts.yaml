@@ -74,7 +74,7 @@ groups:
           summary: An agent on {{ $labels.instance }} is suspended
           description: "'caxton agent list' shows which one and why. 'caxton agent resume' resumes it; it then handles the messages that waited."
       - alert: CaxtonDiskNearlyFull
-        expr: caxton_storage_bytes / caxton_storage_bytes_max > 0.85
+        expr: caxton_storage_log_bytes / caxton_storage_log_bytes_max > 0.85
         for: 10m
         labels: { severity: page }
         annotations:

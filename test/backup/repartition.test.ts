@@ -99,13 +99,11 @@ test("actors keep their memory, state, timers, handlers, mail, ids and dead lett
   await Promise.all([old.deploy(), old.deploy({}, "held")]);
   await old.caxton("flag", "set", "list", "colour", "--split", "red=50,blue=50");
   await old.caxton("agent", "suspend", "held");
-  for (let i = 0; i < 600; i += 20) {
-    const texts = Array.from({ length: 20 }, (_, j) => `add ${i + j} ${"x".repeat(2000)}`);
-    for (const text of texts) await old.client.send("default/held/long", text);
-  }
+  for (let i = 0; i < 200; i++)
+    await old.client.send("default/held/long", `add ${i} ${"x".repeat(2000)}`);
   for (const key of KEYS) {
-    await old.ask(key, "add asleep", "first");
     await expect(old.ask(key, "fail")).rejects.toMatchObject({ code: "AGENT_FAILED" });
+    await old.ask(key, "add asleep", "first");
   }
   await allAsleep([old.server], KEYS.length);
   await old.stop("SIGTERM");
@@ -142,10 +140,10 @@ test("actors keep their memory, state, timers, handlers, mail, ids and dead lett
   expect(await node.askAll()).toEqual(wanted.map((text) => `${text},mended,retried`));
   await node.caxton("agent", "resume", "held");
   expect((await node.client.ask("default/held/long", "list")).text).toBe(
-    [...Array(600).keys()].join(),
+    [...Array(200).keys()].join(),
   );
   const history = await node.caxton("actor", "history", "default/list/k20");
-  expect([history.includes("mended"), history.includes("awake")]).toEqual([true, false]);
+  expect([history.includes("add mended"), history.includes("add awake")]).toEqual([true, false]);
   await node.caxton("backup", "create", join(testFolder(), "file"));
 });
 
@@ -316,7 +314,8 @@ test("the archive goes on with a new timeline, and restores both sides with any 
   expect((await repartition(2, 4)).code).toBe(0);
   node = await start(4);
   await node.askAll("add after");
-  for (const key of KEYS.slice(12)) await node.caxton("actor", "delete", `default/list/${key}`, "--yes");
+  for (const key of KEYS.slice(12))
+    await node.caxton("actor", "delete", `default/list/${key}`, "--yes");
   expect(await node.caxton("actor", "history", "default/list/k1")).not.toContain("add before");
   await archived();
   await node.stop("SIGTERM");

@@ -1,6 +1,7 @@
 /** Recommends nodes, memory and disk for the server from the use of its nodes. A pure function. docs/operate/sizing.md lists the rules. */
 import type { NodeStatus, ProcessPeaks } from "../../actors/contract/index.ts";
 import { maxOf, minOf } from "../../base/collections/long-lists.ts";
+import { PARTITIONS_MAX } from "../../base/config/config-schema.ts";
 import type { Recommendation, ServerAdvice } from "../../gen/caxton/v1/node.ts";
 import { bytesText, counted, doubtsAbout, powerOfTwoFrom, TURNS_MIN } from "./amounts.ts";
 import { MIB } from "../../base/quantities/units.ts";
@@ -8,6 +9,7 @@ import { MIB } from "../../base/quantities/units.ts";
 /** Share of its cores that a node should use in its busiest minute. Above it, messages wait noticeably. */
 const BUSY_SHARE = 0.6;
 const CLUSTER_NODES_MIN = 3;
+const PARTITIONS_PER_NODE = 4;
 
 export interface NodeFacts extends Pick<NodeStatus, "startedAtMs"> {
   readonly turns: number;
@@ -34,12 +36,17 @@ export function adviseServer(facts: ServerFacts): ServerAdvice {
   if (silent.length > 0) notes.push(`No figures from ${silent.join(", ")}.`);
   if (turns < TURNS_MIN) return { turns, observedMs, notes, recommendations: [] };
   const count = nodesFor(facts);
-  const recommendations = [count, memoryFor(nodes, count.value), diskFor(nodes)];
+  const recommendations = [
+    count,
+    memoryFor(nodes, count.value),
+    diskFor(nodes),
+    ...partitionsFor(facts, count.value),
+  ];
   return { turns, observedMs, notes, recommendations };
 }
 
-function nodesFor({ nodes, silent, isCluster, partitions }: ServerFacts): Recommendation {
-  const busy = nodes.reduce((sum, { peaks }) => sum + peaks.busyCores, 0);
+function nodesFor({ nodes, silent, isCluster }: ServerFacts): Recommendation {
+  const busy = busyCoresOf(nodes);
   const cores = minOf(nodes.map(({ peaks }) => peaks.usableCores));
   const needed = Math.max(1, Math.ceil(busy / (cores * BUSY_SHARE)));
   const reasons = [
@@ -47,14 +54,29 @@ function nodesFor({ nodes, silent, isCluster, partitions }: ServerFacts): Recomm
   ];
   let value = 1;
   if (isCluster || needed > 1) {
-    value = Math.max(CLUSTER_NODES_MIN, Math.min(needed, partitions) + 1);
+    value = Math.max(CLUSTER_NODES_MIN, Math.min(needed, PARTITIONS_MAX) + 1);
     reasons.push("A cluster needs one more for a failure, and at least three.");
   }
   if (!isCluster && needed > 1) reasons.push("More cores in the one node do as well.");
-  if (needed > partitions) {
-    reasons.push(`Only ${partitions} nodes can have a partition, so give them more cores.`);
-  }
   return { key: "nodes", value, current: nodes.length + silent.length, reason: reasons.join(" ") };
+}
+
+function busyCoresOf(nodes: readonly NodeFacts[]): number {
+  return nodes.reduce((sum, { peaks }) => sum + peaks.busyCores, 0);
+}
+
+/** Says nothing while there are enough, because the number can't be lowered. */
+function partitionsFor({ nodes, partitions }: ServerFacts, count: number): Recommendation[] {
+  const workers = Math.ceil(busyCoresOf(nodes) / BUSY_SHARE);
+  const forBalance = count === 1 ? 1 : PARTITIONS_PER_NODE * count;
+  const value = Math.min(PARTITIONS_MAX, powerOfTwoFrom(Math.max(workers, forBalance)));
+  if (value <= partitions) return [];
+  const why =
+    workers > forBalance
+      ? `The load needs ${workers} cores, and a partition uses only one.`
+      : `${count} nodes need ${PARTITIONS_PER_NODE} partitions each to share the load evenly.`;
+  const reason = `${why} Stop all nodes, and run 'caxton storage repartition --partitions ${value}' first.`;
+  return [{ key: "partitions.count", value, current: partitions, reason }];
 }
 
 function memoryFor(nodes: readonly NodeFacts[], count: number): Recommendation {

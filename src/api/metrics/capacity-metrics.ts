@@ -22,7 +22,7 @@ export const CAPACITY_METRICS: readonly ReadMetric<NodeStatus>[] = [
   },
   {
     name: "caxton_storage_bytes_max",
-    help: "The value of caxton_storage_bytes at which the log or the disk is full, if all parts grow in proportion.",
+    help: "The value of caxton_storage_bytes at which the log or the disk is full, if all parts grow in proportion. Compare the two by their quotient. May be +Inf.",
     read: storedBytesMaxOf,
   },
   {

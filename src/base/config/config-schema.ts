@@ -16,6 +16,8 @@ import { type TlsConfig, tlsSchema } from "./config-tls.ts";
 import { EFFECTS_BYTES_MAX, FRAME_BYTES_MAX } from "./limit-bounds.ts";
 import { count, filePath, RELOADABLE } from "./setting-types.ts";
 
+export const PARTITIONS_MAX = 256;
+
 /**
  * Returns the schema of a limit whose default depends on the memory of the machine. `compileConfig` computes that
  * default.
@@ -380,7 +382,7 @@ export const configSchema = z.strictObject({
     .strictObject({
       count: count(
         1,
-        256,
+        PARTITIONS_MAX,
         16,
         "Number of partitions, a power of two. Must be that of the stored data, which 'caxton storage repartition' can raise.",
       ).refine((value) => (value & (value - 1)) === 0, { error: "must be a power of two" }),

@@ -160,12 +160,13 @@ function moveOwners(partitions: Partition[], nodes: Node[], movesMax: number): n
 }
 
 /**
- * Returns the best new owner: a standby that has caught up, else the next owner of a move in progress, else the least
- * loaded node.
+ * Returns the best new owner: a standby that has caught up, else the next owner of a move in progress, else a standby that is
+ * loading a checkpoint, else the least loaded node.
  */
 function successorOf(partition: Partition, nodes: Node[]): Node | undefined {
   return least(nodes, (node) => {
-    const readiness = isReady(node, partition) ? 0 : node === partition.nextOwner ? 2 : 4;
+    const unready = node === partition.nextOwner ? 2 : partition.standbys.includes(node) ? 4 : 6;
+    const readiness = isReady(node, partition) ? 0 : unready;
     const rank = readiness + (node.isTarget ? 0 : 1);
     return rank * ABOVE_ANY_LOAD + node.owned + tieBreak(node, partition);
   });

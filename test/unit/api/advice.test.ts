@@ -88,22 +88,32 @@ function serverWith(busyCores: number[], more: Partial<NodeFacts> = {}, silent: 
     storage: { bytes: 100 * MIB, bytesMax: 1024 * MIB },
     ...more,
   }));
-  return adviseServer({ nodes, silent, isCluster: nodes.length > 1, partitions: 4, nowMs: DAY_MS });
+  return adviseServer({
+    nodes,
+    silent,
+    isCluster: nodes.length > 1,
+    partitions: 16,
+    nowMs: DAY_MS,
+  });
 }
 
 test.each([
-  [[2], 1, 2048],
-  [[3], 3, 2048],
-  [[0.1, 0.1, 0.1], 3, 3072],
-  [[3, 3, 3], 5, 2048],
-  [[4, 4, 4, 4], 5, 2048],
-])("nodes with %j busy cores should be %i with %i MiB", (busy, nodes, mib) => {
-  expect(valuesOf(serverWith(busy))).toEqual({
-    nodes,
-    "limits.memoryBytesMax": mib * MIB,
-    "storage.sizeBytesMax": 1024 * MIB,
-  });
-});
+  [[2], 1, 2048, undefined],
+  [[3], 3, 2048, undefined],
+  [[0.1, 0.1, 0.1], 3, 3072, undefined],
+  [[3, 3, 3], 5, 2048, 32],
+  [[4, 4, 4, 4, 4], 10, 2048, 64],
+])(
+  "nodes with %j busy cores should be %i with %i MiB and %s partitions",
+  (busy, nodes, mib, partitions) => {
+    expect(valuesOf(serverWith(busy))).toEqual({
+      "partitions.count": partitions,
+      nodes,
+      "limits.memoryBytesMax": mib * MIB,
+      "storage.sizeBytesMax": 1024 * MIB,
+    });
+  },
+);
 
 test("the server's advice says what it lacks, and raises a storage that is half full", () => {
   expect(serverWith([1], { turns: 5 }, ["b"])).toMatchObject({
