@@ -26,7 +26,7 @@ export { restoreBackup } from "./file/restore-backup.ts";
 export { PauseAdmin } from "./pause/pause-admin.ts";
 export { ServerPause } from "./pause/server-pause.ts";
 export { decideRepartition } from "./repartition/decide-repartition.ts";
-export { finishRepartition } from "./repartition/finish-repartition.ts";
+export { finishRepartition, shrinkOldLogs } from "./repartition/finish-repartition.ts";
 export { ArchiveRestore } from "./restore/archive-restore.ts";
 export { isoTime } from "./restore/choose-timeline.ts";
 export { fitStores, planFit, type StoresFit } from "./restore/fit-stores.ts";

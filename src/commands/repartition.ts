@@ -1,6 +1,6 @@
 /** Raises the number of partitions of stored data, for `caxton storage repartition` and `caxton backup restore`. */
 import { EVENT_CONSUMER, StoppedGateway } from "../api/index.ts";
-import { decideRepartition, finishRepartition } from "../backup/index.ts";
+import { decideRepartition, finishRepartition, shrinkOldLogs } from "../backup/index.ts";
 import type { Config } from "../base/config/config-schema.ts";
 import { hasCode, invalidConfig } from "../base/errors.ts";
 import { rareNotes } from "../base/progress-notes.ts";
@@ -9,7 +9,7 @@ import { faultPoint } from "../node/index.ts";
 import { type OpenedStorage, openStorage, partitionsOf, REPARTITION } from "../storage/index.ts";
 import { offlineOptions } from "./offline-options.ts";
 
-/** `config` has the present number of partitions, or the new one after an interrupted run. Returns the lines to print. */
+/** `config` has the present number of partitions, and the limits for the new one. Returns the lines to print. */
 export async function repartition(
   config: Config,
   partitions: number,
@@ -22,7 +22,14 @@ export async function repartition(
     if (!hasCode(error, "STORAGE_LAYOUT") || isDryRun) throw error;
     return open(partitions).catch(() => Promise.reject(error));
   });
-  const lines = await decide(before, config, partitions, isDryRun).finally(() => before.close());
+  let lines: string[];
+  try {
+    lines = await decide(before, config, partitions, isDryRun);
+    const { value: begun } = await REPARTITION.read(before.storage);
+    if (!isDryRun && begun?.plan !== undefined) await shrinkOldLogs(before.storage, begun.plan);
+  } finally {
+    await before.close();
+  }
   if (isDryRun) return lines;
   const after = await open(partitions);
   await finishRepartition(after.storage, partitions, faultPoint(process.env).faultPoint);

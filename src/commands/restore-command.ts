@@ -17,7 +17,7 @@ import { StreamsRestore } from "../api/index.ts";
 import { type BackupEntry, verifyBackup } from "../base/backup-format.ts";
 import { loadConfig, readConfig } from "../base/config/config.ts";
 import type { Config } from "../base/config/config-schema.ts";
-import { type CaxtonError, hasCode } from "../base/errors.ts";
+import { ensureError, hasCode } from "../base/errors.ts";
 import { printable } from "../base/printable.ts";
 import { rareNotes } from "../base/progress-notes.ts";
 import { timeMs } from "../base/time-arguments.ts";
@@ -175,22 +175,22 @@ async function restore(
     options.dryRun === true
       ? [`Would restore ${name} as of ${isoTime(atMs)}`, `Read and checked ${parts}. Wrote nothing`]
       : [`Restored ${name} as of ${isoTime(atMs)}`];
-  const [splitLines, refusal] = await split(target, partitions, options);
+  const [splitLines, failure] = await split(target, partitions, options);
   lines.push(...splitLines);
   const periodLines = missingPeriod(origin.streamsUntilMs(), atMs);
   lines.push([...waitingLines, ...periodLines, ...report.lines, ...report.warnings].join("\n"));
   if (isPaused === true && options.dryRun !== true)
     lines.push("Timers, schedules and HTTP calls wait for 'caxton backup resume'");
   process.stdout.write(printable(`${lines.join("\n")}\n`));
-  if (refusal !== undefined) throw refusal;
+  if (failure !== undefined) throw failure;
 }
 
-/** Splits the restored partitions if more are wanted. After a refusal, the restored data is whole, so its report must still be printed. */
+/** Splits the restored partitions if more are wanted. After a failure, the restored data is whole, so its report must still be printed. */
 async function split(
   target: Config,
   partitions: number,
   options: RestoreOptions,
-): Promise<[lines: string[], refusal?: CaxtonError]> {
+): Promise<[lines: string[], failure?: Error]> {
   const { count } = target.partitions;
   if (options.dryRun === true)
     return [
@@ -200,8 +200,11 @@ async function split(
     const lines = partitions === count ? [] : await repartition(target, partitions, false);
     return [[...lines, startAdvice(options, partitions)]];
   } catch (error) {
-    if (!hasCode(error, "REPARTITION_REFUSED")) throw error;
-    return [[startAdvice(options, count)], error];
+    const again = `Run 'caxton storage repartition --partitions ${partitions}' on the restored data`;
+    return [
+      [hasCode(error, "REPARTITION_REFUSED") ? startAdvice(options, count) : again],
+      ensureError(error),
+    ];
   }
 }
 

@@ -59,7 +59,7 @@ export function storageCommand(): Command {
   const repartitionCommand = command
     .command("repartition")
     .description(
-      "Raise the number of partitions, so that more workers and nodes can share the actors. Stop all nodes first. The actors' history begins anew.",
+      "Raise the number of partitions, so that more workers and nodes can share the actors. Stop all nodes first. The actors' history is deleted.",
     )
     .requiredOption("--partitions <count>", "the new partitions.count, a power of two")
     .option("--dry-run", "read and check everything, and change nothing")
@@ -133,9 +133,12 @@ async function raisePartitions(
   const { config: file, set = [], dryRun = false } = options;
   const config = loadConfig({ file, env: process.env, sets: set });
   const sets = [...set, `partitions.count=${options.partitions}`];
-  const { count } = readConfig({ file, env: process.env, sets }).config.partitions;
+  const {
+    partitions: { count },
+    limits,
+  } = readConfig({ file, env: process.env, sets }).config;
   refuseWithoutData(config, config.storage.engine);
-  const lines = await repartition(config, count, dryRun);
+  const lines = await repartition({ ...config, limits }, count, dryRun);
   if (!dryRun) lines.push(`Start all nodes with partitions.count=${count}`);
   process.stdout.write(`${lines.join("\n")}\n`);
 }

@@ -39,6 +39,7 @@ export {
   LOSS_ACCEPTED_RECORD,
   NODE_RECORD,
   type NodeIdentity,
+  PLACEMENT_RECORD,
   RECOVERED_RECORD,
   RESTORING_RECORD,
   type Storage,

@@ -199,6 +199,8 @@ export const NODE_RECORD = "node/identity";
 export const LOSS_ACCEPTED_RECORD = "cluster/loss-accepted";
 /** Key of a record that exists from then until the server has continued its archive, which may have what the server has lost. */
 export const RECOVERED_RECORD = "backup/recovered";
+/** Key of the record with the owners and standbys of a cluster's partitions. */
+export const PLACEMENT_RECORD = "cluster/placement";
 /** Exists while a restore writes the storage. No node starts meanwhile. */
 export const RESTORING_RECORD = "node/restoring";
 

@@ -83,12 +83,16 @@ function site(sets: readonly string[] = []) {
   return { folder, directory, optionsOf, start, repartition };
 }
 
-async function onNats() {
+async function onNats(sets: readonly string[] = []) {
   const nats = await startNatsServer({ storeBytesMax: 8 * 1024 ** 3 });
   onTestFinished(() => nats.dispose());
   const connection = await connectNats({ servers: nats.url });
   onTestFinished(() => connection.close());
-  return { connection, ...site(["storage.engine=jetstream", `storage.nats.servers=${nats.url}`]) };
+  return {
+    connection,
+    stored: nats.directory,
+    ...site(["storage.engine=jetstream", `storage.nats.servers=${nats.url}`, ...sets]),
+  };
 }
 
 const all = (text: string): string[] => KEYS.map(() => text);
@@ -144,7 +148,11 @@ test("actors keep their memory, state, timers, handlers, mail, ids and dead lett
   );
   const history = await node.caxton("actor", "history", "default/list/k20");
   expect([history.includes("add mended"), history.includes("add awake")]).toEqual([true, false]);
-  await node.caxton("backup", "create", join(testFolder(), "file"));
+  const [file, restored] = [join(testFolder(), "file"), site()];
+  await node.caxton("backup", "create", file);
+  await node.caxton("backup", "verify", file, "--replay");
+  expect((await restore([file, "--to-directory", restored.directory])).code).toBe(0);
+  expect(await (await restored.start(8)).askAll()).toEqual(await node.askAll());
 });
 
 test("open work goes on: timers, asks, long requests, and messages in flight in their order", async () => {
@@ -163,12 +171,18 @@ test("open work goes on: timers, asks, long requests, and messages in flight in 
   await old.client.send("default/list/caller", `call ${url}`);
   await until(() => lengths.length > 0);
   for (const key of KEYS) await old.client.send(`default/list/${key}`, "wait default/list/caller");
-  for (const key of KEYS) await old.ask(`timer-${key}`, "later 8000");
+  // The timers of a suspended agent don't run, however long the test takes.
+  await old.deploy({}, "timed");
+  for (const key of KEYS) await old.client.send(`default/timed/${key}`, "later 3000");
+  for (const key of KEYS) await old.client.ask(`default/timed/${key}`, "list");
+  await old.caxton("agent", "suspend", "timed");
   await old.client.send("default/list/source", "flood");
   for (;;) {
     await until(async () => (await old.ask("to0", "count")) !== "0");
     await old.stop("SIGKILL");
-    if (!(await repartition(2, 16, ["--dry-run"])).output.includes(" 0 messages")) break;
+    const { code, output } = await repartition(2, 16, ["--dry-run"]);
+    expect(code, output).toBe(0);
+    if (!output.includes(" 0 messages")) break;
     old = await start(2);
   }
   expect((await repartition(2, 16)).code).toBe(0);
@@ -179,7 +193,9 @@ test("open work goes on: timers, asks, long requests, and messages in flight in 
   for (let i = 0; i < 8; i++) await expect.poll(() => node.ask(`to${i}`, "count"), POLL).toBe(sent);
   for (const list of await node.askAll()) expect(list).toMatch(/^answered(,asked)+$/);
   expect(new Set(lengths)).toEqual(new Set([5000]));
-  for (const key of KEYS) await expect.poll(() => node.ask(`timer-${key}`), POLL).toBe("fired");
+  await node.caxton("agent", "resume", "timed");
+  const fired = async (key: string) => (await node.client.ask(`default/timed/${key}`, "list")).text;
+  await expect.poll(() => Promise.all(KEYS.map(fired)), POLL).toEqual(all("fired"));
 });
 
 test.for(["embedded", "jetstream"])(
@@ -188,12 +204,19 @@ test.for(["embedded", "jetstream"])(
     const { start, repartition, optionsOf } = engine === "embedded" ? site() : await onNats();
     let [count, node] = [2, await start(2)];
     await node.deploy();
-    const points = ["planned:1", "decided:1", "appending:3", "after-record:2", "appending:1"];
+    const points = [
+      "planned:1",
+      "decided:1",
+      "appending:3",
+      "after-record:2",
+      "after-deletion:3",
+      "appending:1",
+    ];
     for (const [i, point] of points.entries()) {
       const wanted = await node.askAll(`add ${i}`);
       await node.stop("SIGTERM");
       const env = { CAXTON_FAULT_POINT: `repartition.${point}` };
-      expect((await repartition(count, 2 * count, [], env)).code).not.toBe(0);
+      expect(await repartition(count, 2 * count, [], env)).toEqual({ code: null, output: "" });
       const isDecided = i > 0;
       const refused = await runServerToItsEnd(optionsOf(isDecided ? count : 2 * count));
       expect(refused.stderr).toContain(`Set partitions.count to ${isDecided ? 2 * count : count}`);
@@ -206,7 +229,7 @@ test.for(["embedded", "jetstream"])(
   },
 );
 
-test("refuses what would not survive, and changes nothing", async () => {
+test("refuses what would not survive", async () => {
   const { start, repartition, directory } = site();
   const placeOf = (key: string, count: number) =>
     partitionOf(hashAddressText(`default/list/${key}`), count);
@@ -339,16 +362,27 @@ test("the archive goes on with a new timeline, and restores both sides with any 
   expect(verified.code, verified.stdout + verified.stderr).toBe(0);
 });
 
-test("an erasure leaves no bytes in any heir, nor in the old partitions' data", async () => {
-  const { start, repartition, directory } = site([...QUICK, ...SLEEPY]);
-  const old = await start(2, ["retention.logMs=3600000"]);
-  await deployNotes(old.server, "notes");
-  await plantAll(old.client);
-  await old.caxton("actor", "delete", `default/notes/${GONE[0]}`, "--yes");
-  await old.stop("SIGKILL");
-  expect((await repartition(2, 8)).code).toBe(0);
-  const node = await start(8);
-  await node.caxton("actor", "delete", `default/notes/${GONE[1]}`, "--yes");
-  await expect.poll(() => filesWith("SECRET", directory), POLL).toEqual([]);
-  expect((await node.client.ask("default/notes/b", "list")).text).toBe("notes: KEPT-b");
-});
+test.for(["embedded", "cluster"])(
+  "an erasure leaves no bytes in any heir, nor in the old partitions' data: %s",
+  async (kind) => {
+    const sets = [...QUICK, ...SLEEPY];
+    const {
+      start,
+      repartition,
+      directory,
+      stored = directory,
+    } = kind === "embedded"
+      ? { ...site(sets), stored: undefined }
+      : await onNats([...sets, "cluster.enabled=true", "node.id=a"]);
+    const old = await start(2, ["retention.logMs=3600000"]);
+    await deployNotes(old.server, "notes");
+    await plantAll(old.client);
+    await old.caxton("actor", "delete", `default/notes/${GONE[0]}`, "--yes");
+    await old.stop("SIGKILL");
+    expect((await repartition(2, 8)).code).toBe(0);
+    const node = await start(8);
+    await node.caxton("actor", "delete", `default/notes/${GONE[1]}`, "--yes");
+    await expect.poll(() => filesWith("SECRET", stored), POLL).toEqual([]);
+    expect((await node.client.ask("default/notes/b", "list")).text).toBe("notes: KEPT-b");
+  },
+);

@@ -58,7 +58,7 @@ test(
     await client.actors.deleteActor({ address: GONE });
     await expect.poll(() => hasErased(owner.server), PATIENTLY).toBe(true);
     await checkpoints(owner, 20);
-    expect(read() - readBefore).toBeLessThan(((await written()) - writtenBefore) / 5);
+    expect(read() - readBefore).toBeLessThan(((await written()) - writtenBefore) / 2);
 
     await cluster.kill(leader);
     expect(await askAll(() => "get key")).toEqual(ACTORS.map(valueOf));

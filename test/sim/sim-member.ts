@@ -91,13 +91,13 @@ export class SimMember {
       const life = ports.pool.partition(id);
       const missedBlob = life.missedBlob.bind(life);
       life.missedBlob = () => {
-        if (life.isOutdated) coverage.hit("outdated standby missed a blob");
+        if (life.hasSkippedCheckpoint) coverage.hit("outdated standby missed a blob");
         return missedBlob();
       };
     }
     const follow = ports.pool.follow.bind(ports.pool);
     ports.pool.follow = (share, likelyToMove) => {
-      if (likelyToMove.some((id) => ports.pool.partition(id).isOutdated))
+      if (likelyToMove.some((id) => ports.pool.partition(id).hasSkippedCheckpoint))
         ports.coverage.hit("outdated standby expected a takeover");
       follow(share, likelyToMove);
     };
@@ -189,7 +189,8 @@ export class SimMember {
       release: async (partition) => {
         const { length: known } = cluster.operations.status().nodes;
         if (known < swarm.nodes) coverage.hit("opened with unknown clocks");
-        if (pool.partition(partition).isOutdated) coverage.hit("outdated standby became the owner");
+        if (pool.partition(partition).hasSkippedCheckpoint)
+          coverage.hit("outdated standby became the owner");
         const wasClean = await cluster.release(partition);
         if (wasClean) coverage.hit("partition released");
         return wasClean;

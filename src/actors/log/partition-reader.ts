@@ -36,7 +36,7 @@ export class PartitionReader {
   private lastRead: Promise<void> = Promise.resolve();
   private failure: CaxtonError | undefined;
   /** Whether a standby has read past a newer checkpoint than its own. Its state may then reference deleted blobs and frames, and erased data. */
-  isOutdated = false;
+  hasSkippedCheckpoint = false;
 
   /** `isStandby` is true if the partition has an owner on another node, and is not taken over yet. */
   constructor(partition: number, isStandby: boolean, ports: ReaderPorts) {
@@ -59,7 +59,7 @@ export class PartitionReader {
   /** Tells the worker that no more frames follow. Throws PartitionContended if the state is outdated, because an owner must not use it. */
   finish(): void {
     const { partition, ports } = this;
-    if (this.isOutdated) throw new PartitionContended(partition);
+    if (this.hasSkippedCheckpoint) throw new PartitionContended(partition);
     this.give({ kind: "log-end", partition, clocksAheadMs: ports.clocksAheadMs() }, []);
   }
 
@@ -123,8 +123,8 @@ export class PartitionReader {
           this.give(module, []);
       // Each scanned frame has a buffer of its own, so it can be transferred.
       const buffers = frames.map(({ frame }) => frame.buffer as ArrayBuffer);
-      const { isOutdated } = this;
-      this.give({ kind: "frames", partition, frames, isStandby, isOutdated }, buffers);
+      const { hasSkippedCheckpoint } = this;
+      this.give({ kind: "frames", partition, frames, isStandby, hasSkippedCheckpoint }, buffers);
       frames = [];
       bytes = 0;
       hasRevisions = false;
@@ -138,7 +138,7 @@ export class PartitionReader {
         finding === "hole" ? (await log.lastSequence(partition)) !== end : finding !== "follows";
       const passesCheckpoint = isStandby && finding === "checkpoint";
       if (isContended && !passesCheckpoint) throw new PartitionContended(partition);
-      this.isOutdated ||= passesCheckpoint;
+      this.hasSkippedCheckpoint ||= passesCheckpoint;
       frames.push({ sequence, frame });
       bytes += frame.length;
       hasRevisions ||= namesRevision(asBuffer(frame));

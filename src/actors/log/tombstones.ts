@@ -162,8 +162,16 @@ export class Deletions {
     { partition, timeMs }: { readonly partition: number; readonly timeMs: number },
     position: number,
   ): boolean {
-    return [...this.of(sender), ...this.of(receiver)].some(({ positions, atMs }) =>
-      positions[partition] === undefined ? timeMs <= atMs : position < positions[partition],
+    return [sender, receiver].some((address) =>
+      this.of(address).some((tombstone) => {
+        const { positions, atMs } = tombstone;
+        const at = positions[partition];
+        // An actor that a split has moved may have an earlier deletion in its old partition.
+        const isEarlier =
+          (at ?? 0) < maxOf(Object.values(positions), 0) &&
+          tombstone === this.tombstones.get(tombstoneIdOf(address));
+        return at === undefined || isEarlier ? timeMs <= atMs : position < at;
+      }),
     );
   }
 }

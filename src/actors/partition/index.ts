@@ -12,6 +12,7 @@ export { type DurableCheckpoint, durableCheckpoint } from "./checkpoint/durable-
 export { type MessageReference, PartitionRecovery } from "./checkpoint/recovery.ts";
 export type { Located } from "./checkpoint/skipped-retries.ts";
 export { type Control, decodeControl, deletedBy, encodeControl } from "./control.ts";
+export type { PartitionLogEnd } from "./frames/frame-pipeline.ts";
 export { isStuckReceiver } from "./intake/stalls.ts";
 export { OUTDATED_EXAMPLES_MAX } from "./queries.ts";
 export type {

@@ -160,8 +160,8 @@ export class PartitionLife {
   }
 
   /** Whether this standby has read past a newer checkpoint than the one that it has loaded. */
-  get isOutdated(): boolean {
-    return this.#phase.kind === "following" && this.#phase.copy.reader.isOutdated;
+  get hasSkippedCheckpoint(): boolean {
+    return this.#phase.kind === "following" && this.#phase.copy.reader.hasSkippedCheckpoint;
   }
 
   get isReading(): boolean {
@@ -242,7 +242,7 @@ export class PartitionLife {
 
   /** Lets an outdated standby load the newest checkpoint now, so that a takeover need not wait for that. */
   expectTakeover(): void {
-    if (!this.isOutdated) return;
+    if (!this.hasSkippedCheckpoint) return;
     this.#close();
     void this.settled().then(() => this.isStandby && this.follow());
   }
@@ -391,7 +391,7 @@ export class PartitionLife {
       this.#recover(copy ?? this.#copyOn(worker, false), copy === undefined);
     });
     // Discards an outdated state at once, which only saves time: its reader would refuse to finish.
-    if (copy?.reader.isOutdated === true) this.#close();
+    if (copy?.reader.hasSkippedCheckpoint === true) this.#close();
   }
 
   #recover(copy: Copy, isFromScratch: boolean): void {

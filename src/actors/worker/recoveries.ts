@@ -123,7 +123,10 @@ export class Recoveries {
     this.#recoveries.set(id, { recovery, readings, steps: new Queue(), grownBytesAtBase: 0 });
   }
 
-  #apply(running: Running, { partition, frames, isStandby, isOutdated }: LoadFrames): void {
+  #apply(
+    running: Running,
+    { partition, frames, isStandby, hasSkippedCheckpoint }: LoadFrames,
+  ): void {
     const { recovery, grownBytesAtBase } = running;
     const { replayer, post } = this.#ports;
     // Only standbys compare their state with the logged digests. The check would delay an owner's start, and an owner has no better state to use.
@@ -135,7 +138,7 @@ export class Recoveries {
       replayer.frames.release(partition);
       freeBytes(frame);
     }
-    if (isOutdated !== true) return;
+    if (hasSkippedCheckpoint !== true) return;
     const sizes = {
       baseBytes: recovery.base.checkpoint?.blobs[0]![1] ?? 0,
       logBytes: recovery.base.logBytes,

@@ -79,7 +79,7 @@ export interface LoadFrames {
   /** Whether this node is a standby. A standby caches no frames for actor replays, because it may be a long time until it becomes the owner. */
   readonly isStandby: boolean;
   /** Whether the standby has read past a newer checkpoint than its own. The worker may then answer with `outgrown`. */
-  readonly isOutdated?: boolean;
+  readonly hasSkippedCheckpoint?: boolean;
 }
 
 /** Tells the worker that no more frames follow. The worker answers with `recovered`. */

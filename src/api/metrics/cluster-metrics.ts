@@ -58,7 +58,7 @@ const METRICS: readonly ReadMetric<ClusterView>[] = [
   },
   {
     name: "caxton_cluster_standbys",
-    help: "Partitions of other nodes that this node can take over at once. The sum over all nodes is partitions.count times cluster.standbys while all standbys have caught up.",
+    help: "Partitions of other nodes that this node follows and has caught up with. The sum over all nodes is partitions.count times cluster.standbys while all standbys have caught up.",
     read: (view) => view.standbys,
   },
   {

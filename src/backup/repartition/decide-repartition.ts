@@ -10,12 +10,12 @@ import {
 export interface DecisionRequest extends RepartitionRequest {
   /** Whether a node answers that uses the storage. */
   isInUse(): Promise<boolean>;
-  /** Keeps NATS clients from sending, because the stream would give their sends to the old partitions. The next start ends that. */
+  /** Keeps NATS clients from sending, because the stream would give their sends to the old partitions. A starting node lets them send again. */
   closeSends(): Promise<void>;
   readonly faultPoint?: ((name: string) => void) | undefined;
 }
 
-/** Afterwards, the caller opens the storage with the new number of partitions, and calls `finishRepartition`. */
+/** Afterwards, the caller calls `shrinkOldLogs`, opens the storage with the new number of partitions, and calls `finishRepartition`. */
 export async function decideRepartition(
   storage: Storage,
   request: DecisionRequest,
@@ -29,14 +29,11 @@ export async function decideRepartition(
   const planned = await planRepartition(storage, request);
   const plan = await storage.blobs.put(encodeJson(planned.plan));
   faultPoint?.("repartition.planned");
-  for (const [partition, { lastFrameNo }] of planned.logs.entries())
+  for (const [partition, lastFrameNo] of planned.ends.entries())
     if ((await storage.log.lastSequence(partition)) !== lastFrameNo) throw inUse();
   if (await request.isInUse()) throw inUse();
   if (!(await REPARTITION.write(storage, { partitions, plan }, revision))) throw inUse();
   faultPoint?.("repartition.decided");
-  // On JetStream, more logs mean less space for each, and the history may not fit into it.
-  for (const [partition, { floor }] of planned.logs.entries())
-    await storage.log.trim(partition, floor);
   return planned;
 }
 

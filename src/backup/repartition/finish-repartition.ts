@@ -14,13 +14,19 @@ import {
   type Storage,
 } from "../../storage/index.ts";
 import { BinaryReader, BinaryWriter } from "../../actors/message/index.ts";
-import { wrongPartitionCount } from "../../actors/log/index.ts";
+import { checkpointAsOf, wrongPartitionCount } from "../../actors/log/index.ts";
+
+export const FRAMES_MAGIC = "CXH1";
+
+type FaultPoint = (name: string) => void;
 
 export interface HeirPlan {
   readonly partition: number;
   readonly firstFrameNo: number;
-  /** Hash of the blob with the frames. */
+  readonly lastFrameNo: number;
+  /** Hashes of the blob with these frames, and of the checkpoint that the first one references. */
   readonly frames: string;
+  readonly sha256: string;
 }
 
 /** The values are base64. Undefined stands for no record. */
@@ -33,14 +39,19 @@ export interface RecordPlan {
 export interface RepartitionPlan {
   readonly heirs: readonly HeirPlan[];
   readonly records: readonly RecordPlan[];
+  /** For each old partition, the oldest frame that undelivered events need, or the first new one. */
+  readonly floors: readonly number[];
+  /** The blobs of the old partitions. An erasure would not find them, so they can't wait for the sweep. */
+  readonly garbage: readonly string[];
 }
 
-export function textOf(value: Uint8Array | undefined): string | undefined {
+export function base64Of(value: Uint8Array | undefined): string | undefined {
   return value && asBuffer(value).toString("base64");
 }
 
 export function storedFrames(frames: readonly Buffer[]): Buffer {
   const writer = new BinaryWriter();
+  writer.raw(Buffer.from(FRAMES_MAGIC));
   writer.list(frames, (frame) => writer.block(frame));
   return writer.finish();
 }
@@ -49,7 +60,7 @@ export function storedFrames(frames: readonly Buffer[]): Buffer {
 export async function finishRepartition(
   storage: Storage,
   partitions: number,
-  faultPoint?: (name: string) => void,
+  faultPoint?: FaultPoint,
 ): Promise<void> {
   const { value: begun, revision } = await REPARTITION.read(storage);
   if (begun === undefined) return;
@@ -67,29 +78,56 @@ export async function finishRepartition(
   await finishRepartition(storage, partitions, faultPoint);
 }
 
-async function carryOut(
+/** Ends and trims the old partitions' logs, which is possible before the others exist. On JetStream, more logs leave less space for each. */
+export async function shrinkOldLogs(storage: Storage, sha256: string): Promise<void> {
+  const { heirs, floors } = decodeJson<RepartitionPlan>(await blobOf(storage, sha256));
+  await appendFrames(
+    storage,
+    heirs.filter(({ partition }) => partition < floors.length),
+  );
+  for (const [partition, floor] of floors.entries()) await storage.log.trim(partition, floor);
+}
+
+async function appendFrames(
   storage: Storage,
-  sha256: string,
-  faultPoint: ((name: string) => void) | undefined,
+  heirs: readonly HeirPlan[],
+  faultPoint?: FaultPoint,
 ): Promise<void> {
-  const { log, records } = storage;
-  const plan = decodeJson<RepartitionPlan>(await blobOf(storage, sha256));
+  const { log } = storage;
   const window = new AppendWindow(storage);
-  for (const { partition, firstFrameNo, frames } of plan.heirs) {
-    const reader = new BinaryReader(await blobOf(storage, frames));
+  for (const { partition, firstFrameNo, lastFrameNo, frames, sha256 } of heirs) {
     const last = await log.lastSequence(partition);
+    if (
+      last >= firstFrameNo &&
+      (await checkpointAsOf(log, partition, firstFrameNo))?.sha256 !== sha256
+    ) {
+      const text = `An earlier release has written to partition ${partition} during its split.`;
+      throw new CaxtonError("STORAGE_CORRUPT", text);
+    }
+    if (last >= lastFrameNo) continue;
     if (last === 0) await log.setFirstSequence(partition, firstFrameNo);
+    const reader = new BinaryReader(await blobOf(storage, frames), FRAMES_MAGIC.length);
     for (const [i, frame] of reader.list(() => reader.block()).entries())
       if (firstFrameNo + i > last) await window.add(partition, firstFrameNo + i, frame);
     faultPoint?.("repartition.appending");
   }
   await window.written();
+}
+
+async function carryOut(storage: Storage, sha256: string, faultPoint?: FaultPoint): Promise<void> {
+  const { blobs, records } = storage;
+  const plan = decodeJson<RepartitionPlan>(await blobOf(storage, sha256));
+  await appendFrames(storage, plan.heirs, faultPoint);
   for (const { key, before, after } of plan.records) {
     const { value, revision = 0 } = (await records.get(key)) ?? {};
-    if (textOf(value) !== before || before === after) continue;
+    if (base64Of(value) !== before || before === after) continue;
     if (after === undefined) await records.delete(key, revision);
     else await records.put(key, Buffer.from(after, "base64"), revision);
     faultPoint?.("repartition.after-record");
+  }
+  for (const each of [...plan.garbage, ...plan.heirs.map(({ frames }) => frames)]) {
+    await blobs.delete(each);
+    faultPoint?.("repartition.after-deletion");
   }
 }
 

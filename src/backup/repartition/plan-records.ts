@@ -4,7 +4,8 @@ import {
   encodeJson,
   NODE_RECORD,
   type NodeIdentity,
-  type RecordKey,
+  PLACEMENT_RECORD,
+  JsonRecord,
   type Stores,
 } from "../../storage/index.ts";
 import { cursorKeyOf, cursorOf, withUndelivered } from "../../actors/feeds/index.ts";
@@ -22,10 +23,7 @@ import {
   OWN_TIMELINE_KEY,
   TIMELINE_PARENT_KEY,
 } from "../archive/timeline-records.ts";
-import { type RecordPlan, textOf } from "./finish-repartition.ts";
-
-/** It has an item for each partition. The leader writes a new one, as after a restore. */
-const PLACEMENT_KEY: RecordKey = "cluster/placement";
+import { type RecordPlan, base64Of } from "./finish-repartition.ts";
 
 export interface PlannedHeir {
   readonly partition: number;
@@ -45,11 +43,15 @@ interface RecordsRequest {
 type Wanted = Map<string, unknown>;
 
 /** Also returns the oldest frame that each old partition must keep. */
-export async function planRecords(
+export async function recordsAfterSplit(
   stores: Stores,
   request: RecordsRequest,
 ): Promise<{ records: RecordPlan[]; floors: number[] }> {
-  const wanted: Wanted = new Map([[PLACEMENT_KEY, undefined]]);
+  const wanted: Wanted = new Map();
+  const { value: table } = await new JsonRecord<object>(PLACEMENT_RECORD).read(stores);
+  // The leader chooses new owners. The table stays, because it has the cluster version.
+  const unowned = Array.from({ length: request.partitions }, () => ({ standbys: [] }));
+  if (table !== undefined) wanted.set(PLACEMENT_RECORD, { ...table, partitions: unowned });
   for (const { key } of await stores.records.list(HISTORY_PREFIX)) wanted.set(key, undefined);
   for (const { partition, checkpoint } of request.heirs) {
     const { blobs: _, ...start } = checkpoint;
@@ -67,8 +69,8 @@ export async function planRecords(
   wanted.set(NODE_RECORD, { ...request.identity, partitions: request.partitions });
   const records: RecordPlan[] = [];
   for (const [key, value] of wanted) {
-    const before = textOf((await stores.records.get(key))?.value);
-    records.push({ key, before, after: value === undefined ? value : textOf(encodeJson(value)) });
+    const before = base64Of((await stores.records.get(key))?.value);
+    records.push({ key, before, after: value === undefined ? value : base64Of(encodeJson(value)) });
   }
   return { records, floors };
 }

@@ -12,13 +12,20 @@ import { LOSS_ACCEPTED_RECORD, type NodeIdentity, type Stores } from "../../stor
 import type { StreamPosition } from "../../actors/contract/index.ts";
 import { checkpointAsOf, frameAt, missingNumbers, TombstoneStore } from "../../actors/log/index.ts";
 import { Inspector, storedSource, type Survey, type SurveyRequest } from "../../history/index.ts";
-import { type HeirPlan, type RepartitionPlan, storedFrames } from "./finish-repartition.ts";
-import { type PlannedHeir, planRecords } from "./plan-records.ts";
+import { undefinedIfDamaged } from "../restore/partition-ends.ts";
+import {
+  FRAMES_MAGIC,
+  type HeirPlan,
+  type RepartitionPlan,
+  storedFrames,
+} from "./finish-repartition.ts";
+import { type PlannedHeir, recordsAfterSplit } from "./plan-records.ts";
 
 export interface RepartitionRequest {
   readonly identity: NodeIdentity;
   /** The new number of partitions. */
   readonly partitions: number;
+  /** The limits with the new number. */
   readonly limits: NodeLimits;
   /** The consumer of events. Undefined if the server publishes none. */
   readonly eventConsumer: string | undefined;
@@ -31,14 +38,23 @@ export interface RepartitionRequest {
 
 export interface PlannedRepartition {
   readonly plan: RepartitionPlan;
-  /** For each old partition, the last frame, and the oldest that undelivered events still need. */
-  readonly logs: readonly { readonly lastFrameNo: number; readonly floor: number }[];
+  /** The last frame of each old partition. */
+  readonly ends: readonly number[];
   readonly actors: number;
   readonly messagesInFlight: number;
   readonly blobBytes: number;
 }
 
 const START_HINT = "Start the server with its present partitions.count, and stop it again.";
+
+const FULL_SHARE_MAX = 0.8;
+const NO_SPACE: Finding = {
+  at: "storage.sizeBytesMax",
+  message: "leaves the logs too little space for their undelivered events",
+  hint: "Raise it, or run the server until it has published them.",
+};
+/** The first bytes of checkpoints, packs, parts of indexes, excerpts, and the frames of an earlier attempt. Code has none of them. */
+const PARTITION_MAGICS = new Set(["CKP1", "CXP1", "CXI1", "CXE1", "CXK1", FRAMES_MAGIC]);
 
 /** Rejects with REPARTITION_REFUSED if something would not survive. */
 export async function planRepartition(
@@ -69,6 +85,7 @@ class Planner {
   readonly #request: RepartitionRequest;
   readonly #inspector: Inspector;
   readonly #heirs: (HeirPlan & PlannedHeir)[] = [];
+  readonly #added = new Set<string>();
   readonly #totals = { actors: 0, messagesInFlight: 0, blobBytes: 0 };
 
   constructor(stores: Stores, request: RepartitionRequest, inspector: Inspector) {
@@ -83,24 +100,39 @@ class Planner {
     for (let partition = 0; partition < identity.partitions; partition++)
       surveys.push(await this.#survey(partition));
     refuse([...(await this.#obstacles(surveys)), ...surveys.flatMap((each) => each.obstacles)]);
+    const old = new Set(await this.#stores.blobs.list());
     const obstacles: Finding[] = [];
     for (const survey of surveys)
       for await (const each of this.#split(survey, surveys)) obstacles.push(each);
-    refuse(obstacles);
     const ends = surveys.map(({ lastFrameNo }) => lastFrameNo);
     const heirs = this.#heirs;
-    const { records, floors } = await planRecords(this.#stores, {
-      identity,
-      partitions,
-      eventConsumer,
-      ends,
-      heirs,
-    });
-    return {
-      plan: { heirs: heirs.map(({ checkpoint: _, ...heir }) => heir), records },
-      logs: ends.map((lastFrameNo, partition) => ({ lastFrameNo, floor: floors[partition]! })),
-      ...this.#totals,
-    };
+    const wish = { identity, partitions, eventConsumer, ends, heirs };
+    const { records, floors } = await recordsAfterSplit(this.#stores, wish);
+    if (floors.some((floor, i) => floor <= ends[i]!) && !this.#fitsSmallerLogs())
+      obstacles.push(NO_SPACE);
+    const kept = new Set(
+      heirs.flatMap(({ frames, checkpoint }) => [
+        frames,
+        ...checkpoint.blobs.map(([sha256]) => sha256),
+      ]),
+    );
+    if (obstacles.length > 0) await this.#deleteAdded(old);
+    refuse(obstacles);
+    const garbage = await partitionBlobs(this.#stores, [...old.difference(kept)]);
+    const planned = heirs.map(({ checkpoint: _, ...heir }) => heir);
+    return { plan: { heirs: planned, records, floors, garbage }, ends, ...this.#totals };
+  }
+
+  /** Assumes the worst: that no frame can be trimmed, and that each log's space shrinks in proportion. */
+  #fitsSmallerLogs(): boolean {
+    const { identity, partitions } = this.#request;
+    return (this.#stores.log.usage().fullShare * partitions) / identity.partitions < FULL_SHARE_MAX;
+  }
+
+  async #deleteAdded(old: ReadonlySet<string>): Promise<void> {
+    const { blobs } = this.#stores;
+    const position = await blobs.position();
+    for (const sha256 of this.#added.difference(old)) await blobs.delete(sha256, position);
   }
 
   async #survey(partition: number): Promise<Surveyed> {
@@ -159,7 +191,9 @@ class Planner {
         this.#heirs.push({
           partition: item.partition,
           firstFrameNo: lastFrameNo + 1,
+          lastFrameNo: lastFrameNo + item.frames.length,
           frames,
+          sha256: checkpoint.sha256,
           checkpoint,
         });
       }
@@ -168,8 +202,21 @@ class Planner {
 
   async #store(content: Uint8Array): Promise<string> {
     this.#totals.blobBytes += content.length;
-    return this.#request.isDryRun ? hash("sha256", content) : this.#stores.blobs.put(content);
+    if (this.#request.isDryRun) return hash("sha256", content);
+    const sha256 = await this.#stores.blobs.put(content);
+    this.#added.add(sha256);
+    return sha256;
   }
+}
+
+async function partitionBlobs({ blobs }: Stores, hashes: readonly string[]): Promise<string[]> {
+  const found: string[] = [];
+  for (const sha256 of hashes) {
+    const start = await blobs.readRange(sha256, 0, FRAMES_MAGIC.length).catch(undefinedIfDamaged);
+    if (start !== undefined && PARTITION_MAGICS.has(asBuffer(start).toString("latin1")))
+      found.push(sha256);
+  }
+  return found;
 }
 
 function refuse(obstacles: readonly Finding[]): void {

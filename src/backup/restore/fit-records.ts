@@ -64,7 +64,8 @@ export function cursorWithinLog(
 ): Uint8Array {
   const end = ends[partitionOfCursor(key) ?? -1];
   if (end === undefined) return value;
-  return encodeJson({ frame: Math.min(decodeJson<{ frame: number }>(value).frame, end) });
+  const cursor = decodeJson<{ frame: number }>(value);
+  return encodeJson({ ...cursor, frame: Math.min(cursor.frame, end) });
 }
 
 function fitAgent(

@@ -102,7 +102,7 @@ export const STORAGE_ERRORS = define({
     http: 409,
     retryable: false,
     text: "The partitions can't be split without a loss, so they are unchanged.",
-    hint: "Start the server with its present partitions.count, resolve the findings, and run 'caxton storage repartition' again.",
+    hint: "Start the server with its present partitions.count, resolve the findings, and run 'caxton storage repartition' again. NATS refuses clients' sends until that start.",
   },
   AUDIT_DAMAGED: {
     grpc: "DATA_LOSS",

@@ -5,10 +5,10 @@
  * of the same term. So all nodes see the same sequence of tables.
  */
 import type { Role } from "../../actors/pool/index.ts";
-import { JsonRecord, type Storage } from "../../storage/index.ts";
+import { JsonRecord, PLACEMENT_RECORD, type Storage } from "../../storage/index.ts";
 import type { PlacementTable } from "./plan.ts";
 
-const TABLE = new JsonRecord<StampedTable>("cluster/placement");
+const TABLE = new JsonRecord<StampedTable>(PLACEMENT_RECORD);
 
 export interface StampedTable extends PlacementTable {
   readonly term: number;

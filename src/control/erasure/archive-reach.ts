@@ -24,7 +24,8 @@ export async function oldestArchived(
     for (const timeline of await archive.timelines()) {
       const reader = archive.reader(timeline);
       for (const id of partitions) {
-        const [first] = await reader.starts(id);
+        // A timeline from before a split has the partition's actors in its old partition, whose frame numbers it continues.
+        const [first] = await reader.starts(id % timeline.partitions);
         oldest[id] = Math.min(oldest[id]!, first?.stateFrameNo ?? Infinity);
       }
     }

@@ -7,7 +7,11 @@ import {
   MOVED_OVERHEAD_BYTES,
 } from "../../storage/frame-codec.ts";
 import { envelopeParts, hashAddress } from "../../actors/message/index.ts";
-import { heirIndexOf, type PartitionState } from "../../actors/partition/index.ts";
+import {
+  heirIndexOf,
+  type PartitionLogEnd,
+  type PartitionState,
+} from "../../actors/partition/index.ts";
 
 /** Every engine takes frames of this size. A larger message gets a frame of its own, which is no larger than the one that it came from. */
 const FRAME_BYTES = 256 * 1024;
@@ -15,7 +19,7 @@ const FRAME_BYTES = 256 * 1024;
 export interface HeirMail {
   readonly parent: PartitionState;
   readonly incarnation: number;
-  readonly log: { readonly lastFrameNo: number; readonly lastCrc: number; readonly epoch: number };
+  readonly log: PartitionLogEnd;
   /** The messages in flight of all heirs. */
   readonly envelopes: readonly Buffer[];
 }

@@ -17,6 +17,7 @@ import {
   type DurableCheckpoint,
   type LogEnd,
   offsetOf,
+  type PartitionLogEnd,
   type PartitionState,
   sentOf,
   sequenceOf,
@@ -46,7 +47,7 @@ export interface Survey extends LogEnd {
 
 export interface SplitJobRequest extends SurveyRequest {
   /** The end of the partition's log. */
-  readonly log: { readonly lastFrameNo: number; readonly lastCrc: number; readonly epoch: number };
+  readonly log: PartitionLogEnd;
   /** For each partition, the number of the newest message that it has accepted from this one. */
   readonly accepted: readonly number[];
 }
@@ -79,6 +80,7 @@ export async function* survey(past: Past, request: SurveyRequest): AsyncGenerato
     stream: { incarnation, upTo, upToS, floor },
     obstacles: [
       ...groupObstacles(state, request.partitions),
+      ...receiptObstacles(state, past.ports.limits.clientIdBytesMax),
       ...withoutSnapshots.map(({ address }) =>
         obstacleOf(address, "has no snapshot, because its module is replay only"),
       ),
@@ -90,12 +92,20 @@ function groupObstacles({ agents }: PartitionState, partitions: number): Finding
   return [...agents.values()].flatMap(({ name, revision, newest }) =>
     [revision, newest].flatMap(({ manifest }) => {
       const { namespace, name: agent } = manifest;
-      const placeOf = (key: string): number =>
+      const partitionOfKey = (key: string): number =>
         partitionOf(hashAddressText(formatAddress({ namespace, agent, key })), partitions);
-      const findings = groupPartitionFindings(manifest, placeOf);
+      const findings = groupPartitionFindings(manifest, partitionOfKey);
       return findings.map((finding) => ({ ...finding, at: `${name}: ${finding.at}` }));
     }),
   );
+}
+
+/** A receipt does not name its actor, so each heir gets all. The default limit shrinks with more partitions. */
+function receiptObstacles({ clients }: PartitionState, clientIdBytesMax: number): Finding[] {
+  if (clients.webhooks.fitsReceipts(clientIdBytesMax)) return [];
+  const message =
+    "is too low for the receipts of webhooks, so repeated ones would be handled again";
+  return [{ at: "limits.clientIdBytesMax", message, hint: "Set it to its present value." }];
 }
 
 /** Yields the heirs after all their blobs, unless it has yielded an obstacle. */

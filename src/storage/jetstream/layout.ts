@@ -74,21 +74,24 @@ export async function growLayout(
   const records = await api.streamInfoIfAny(subjects.recordStream);
   const isSmaller = Number(records?.config.metadata?.[PARTITIONS_KEY]) < partitions;
   if (!isSmaller || !(await isDecided())) return;
-  for (const wanted of wantedStreams(options)) {
+  const all = wantedStreams(options);
+  // Frees the space for the new logs. If an old log is too large, this fails while the streams still open with the old number.
+  for (const wanted of all) {
+    const info = await api.streamInfoIfAny(wanted.name);
+    if (info !== undefined) await resize(api, info, wanted, options);
+  }
+  for (const wanted of all) {
     const info = await api.streamInfoIfAny(wanted.name);
     if (info === undefined) {
       // With the nodes' own servers, the configured number of replicas may not be reached yet.
       await create(api, { ...wanted, num_replicas: records!.config.num_replicas }, options);
       continue;
     }
-    const config = {
+    await api.updateStream({
       ...info.config,
       subjects: [...new Set([...info.config.subjects, ...wanted.subjects])],
       metadata: { ...info.config.metadata, [PARTITIONS_KEY]: String(partitions) },
-    };
-    // The existing logs come first, so the new ones get the space that these have given up.
-    await api.updateStream(config);
-    await resize(api, { ...info, config }, wanted, options);
+    });
   }
 }
 

@@ -42,8 +42,12 @@ export async function readCursors(records: Storage["records"]): Promise<Cursors>
 }
 
 export function replaceCursors(records: Map<string, Uint8Array>, cursors: Cursors): void {
-  for (const key of records.keys()) if (key.startsWith(CURSOR_PREFIX)) records.delete(key);
-  for (const [key, frame] of Object.entries(cursors)) records.set(key, encodeJson({ frame }));
+  for (const key of records.keys())
+    if (key.startsWith(CURSOR_PREFIX) && !(key in cursors)) records.delete(key);
+  for (const [key, frame] of Object.entries(cursors)) {
+    const saved = records.get(key);
+    records.set(key, encodeJson({ ...(saved && decodeJson<SavedCursor>(saved)), frame }));
+  }
 }
 
 /**

@@ -34,13 +34,15 @@ export function decodeResumeToken(
 ): LogCursor {
   const bytes = Buffer.from(token, "base64url");
   const [partition, messages, ...frames] = varints(bytes);
-  const isValid =
+  const isOwn =
     bytes.length > HEADER_BYTES &&
     bytes[0] === VERSION &&
     bytes.readUInt32LE(1) === incarnation &&
-    frames.length === partitions &&
-    partition! < partitions;
-  if (isValid) return { frames, partition: partition!, messages: messages! };
+    partition! < frames.length;
+  const isBeforeSplit = frames.length < partitions && partitions % frames.length === 0;
+  if (isOwn && isBeforeSplit) throw new CaxtonError("RESUME_TOKEN_EXPIRED");
+  if (isOwn && frames.length === partitions)
+    return { frames, partition: partition!, messages: messages! };
   throw new CaxtonError("INVALID_ARGUMENT", "The resume token was not issued by this server.");
 }
 

@@ -56,7 +56,7 @@ export interface WrittenCheckpoint {
 }
 
 /** The partition that can read a checkpoint. */
-type Place = Pick<PartitionState, "id" | "partitions">;
+type Target = Pick<PartitionState, "id" | "partitions">;
 
 class CheckpointWriter {
   private readonly state: PartitionState;
@@ -71,7 +71,7 @@ class CheckpointWriter {
     this.logFloor = stateFrameNo + 1;
   }
 
-  write(log: PartitionLogEnd, all: Iterable<Actor>, place: Place): WrittenCheckpoint {
+  write(log: PartitionLogEnd, all: Iterable<Actor>, target: Target): WrittenCheckpoint {
     const { state, writer } = this;
     const agents = [...state.agents.values()];
     const actors = [...all].filter((actor) => !actor.agent.isEphemeral);
@@ -83,7 +83,7 @@ class CheckpointWriter {
     } else writer.u32(actors.some((actor) => actor.shortRequests > 0) ? 7 : 6);
     // The id makes the checkpoints of two partitions with equal state different blobs. If they were the same blob, one
     // partition could delete the checkpoint of the other.
-    writer.u32(place.id);
+    writer.u32(target.id);
     writer.f64(log.lastFrameNo);
     writer.u32(log.lastCrc);
     writer.u32(log.epoch);
@@ -146,7 +146,7 @@ class CheckpointWriter {
     if (this.has("rollouts")) writeFlags(writer, agents, actors);
     if (this.has("namespaces")) this.namespaces();
     if (this.has("sleepers")) {
-      writer.u32(place.partitions);
+      writer.u32(target.partitions);
       writeSleepers(writer, state.sleepers, agents, (of) => this.revision(of));
     }
     if (this.has("webhookReceipts")) this.receipts();
@@ -385,7 +385,7 @@ export function writeCheckpoint(
   state: PartitionState,
   log: PartitionLogEnd,
   actors: Iterable<Actor> = state.actors,
-  place: Place = state,
+  target: Target = state,
 ): WrittenCheckpoint {
-  return new CheckpointWriter(state, log.lastFrameNo).write(log, actors, place);
+  return new CheckpointWriter(state, log.lastFrameNo).write(log, actors, target);
 }

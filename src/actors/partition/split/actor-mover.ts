@@ -39,7 +39,7 @@ export interface MoverPorts {
   readonly incarnation: number;
   readonly log: { readonly epoch: number };
   /** Returns the index of an address's heir. */
-  heirOf(hash: number): number;
+  heirIndexOf(hash: number): number;
   /** Takes a new blob, and returns its hash. */
   store(content: Buffer): string;
   /** Called if an actor's data is missing or damaged. The heirs must not be used then. */
@@ -60,7 +60,7 @@ interface Move {
   readonly isImage: boolean;
 }
 
-/** Returns the new place of one of the objects in `Move.slice`. */
+/** Returns the new location of one of the objects in `Move.slice`. */
 type Moved = <T extends PackSlice>(slice: T) => T;
 
 export class ActorMover {
@@ -136,7 +136,7 @@ export class ActorMover {
       const entries = taken.flatMap(({ key, value }) => {
         if (value === undefined || deleted.has(key)) return [];
         const address = addressIn(key, name);
-        const heir = this.#heirs[this.#ports.heirOf(hashAddressText(address))]!;
+        const heir = this.#heirs[this.#ports.heirIndexOf(hashAddressText(address))]!;
         return { key, value, address, heir, head: isByKey(key) ? decodeHead(value) : undefined };
       });
       const moved = yield* this.#copy(
@@ -166,17 +166,17 @@ export class ActorMover {
   }
 
   *#copy(moves: readonly Move[]): BlobReading<Moved> {
-    const places = new Map<PackSlice, PackSlice>();
+    const copies = new Map<PackSlice, PackSlice>();
     for (const [number, some] of Map.groupBy(moves, ({ slice }) => slice.pack)) {
       const { sha256, length } = this.#parent.images.byNumber(number);
       const pack = yield { sha256: sha256!, offset: 0, length };
       for (const move of some) {
-        const place = pack && this.#add(move, pack);
-        if (place === undefined) this.#ports.unreadable(move.address);
-        else places.set(move.slice, place);
+        const copy = pack && this.#add(move, pack);
+        if (copy === undefined) this.#ports.unreadable(move.address);
+        else copies.set(move.slice, copy);
       }
     }
-    return (slice) => ({ ...slice, ...places.get(slice) });
+    return (slice) => ({ ...slice, ...copies.get(slice) });
   }
 
   /** Returns undefined if a snapshot is damaged. Other pieces have a checksum, which is copied with them. */

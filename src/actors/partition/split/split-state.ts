@@ -18,7 +18,7 @@ import type { BlobReading } from "../state/index/reading.ts";
 import { type PartitionIdentity, PartitionState } from "../state/partition-state.ts";
 import { ActorMover, type MoverPorts } from "./actor-mover.ts";
 
-export interface SplitRequest extends Omit<MoverPorts, "heirOf"> {
+export interface SplitRequest extends Omit<MoverPorts, "heirIndexOf"> {
   /** The new number of partitions. */
   readonly partitions: number;
   readonly log: PartitionLogEnd;
@@ -43,7 +43,7 @@ export function* splitState(
     if (i > 0) clearTotals(heir);
     return heir;
   });
-  const mover = new ActorMover(parent, heirs, { ...request, heirOf: indexOf });
+  const mover = new ActorMover(parent, heirs, { ...request, heirIndexOf: indexOf });
   yield* mover.move();
   const [before, after] = [countsOf([parent]), countsOf(heirs)];
   invariant(before === after, `the heirs have ${before}, not ${after}`);

@@ -25,13 +25,16 @@ import {
   UNKNOWN_DIGEST,
 } from "./client-message.ts";
 import type { StateSettings } from "./state-settings.ts";
-import { WebhookReceipts } from "./webhook-receipts.ts";
+import { bytesOf as bytesOfBlocks, WebhookReceipts } from "./webhook-receipts.ts";
 
 /** Client name of all callers that use the HTTP route of an agent without a token. */
 export const WEBHOOK_CLIENT = "http";
 const TRY_AGAIN = /^(408|429|5\d\d)$/;
 /** Header that marks an answer built from a receipt. Such an answer lacks the body and the headers of the original answer. */
 const STATUS_ONLY_HEADER = "caxton-status-only";
+
+/** Share of `limits.clientIdBytesMax` for the replies, and again for the receipts. */
+const BYTES_SHARE = 1 / 4;
 
 const UUID_LENGTH = 36;
 const CHECKSUM_LENGTH = 8;
@@ -93,8 +96,12 @@ export class AnsweredWebhooks {
 
   configure({ webhookIdsMax, clientIdBytesMax, webhookWindowMs }: StateSettings): void {
     this.countMax = webhookIdsMax;
-    this.bytesMax = this.receipts.bytesMax = clientIdBytesMax / 4;
+    this.bytesMax = this.receipts.bytesMax = clientIdBytesMax * BYTES_SHARE;
     this.windowMs = webhookWindowMs;
+  }
+
+  fitsReceipts(clientIdBytesMax: number): boolean {
+    return bytesOfBlocks(this.receipts.blocks) <= clientIdBytesMax * BYTES_SHARE;
   }
 
   get(key: string): ClientEntry | undefined {

@@ -106,7 +106,7 @@ export function isFull({ slots, count }: ReceiptBlock): boolean {
   return count * SLOT_BYTES >= slots.length * FILL_MAX;
 }
 
-function bytesOf(blocks: readonly ReceiptBlock[]): number {
+export function bytesOf(blocks: readonly ReceiptBlock[]): number {
   return sum(blocks.map(({ slots }) => slots.length));
 }
 

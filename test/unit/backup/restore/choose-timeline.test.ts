@@ -64,3 +64,14 @@ test.each([
 test("refuses a timeline that does not exist", () => {
   expect(chosen([original], undefined, "other")).toMatch(/^ARCHIVE_NOT_FOUND/);
 });
+
+test("takes the timeline with more partitions, unless the one that it has left goes on", () => {
+  const leftAt = (atMs: number): SpannedTimeline => ({
+    ...drill,
+    id: "split",
+    parent: { timeline: "original", atMs, cut: [1], isEnd: true },
+  });
+  expect(chosen([original, leftAt(6500)])).toBe("split 9000");
+  expect(chosen([original, leftAt(6500)], 5000)).toBe("original 5000");
+  expect(chosen([original, leftAt(4000)])).toMatch(/^RESTORE_TIMELINE_NEEDED/);
+});
