@@ -1,5 +1,9 @@
 import { describe, expect, test } from "vitest";
-import type { PlacementSettings, PlacementTable } from "../../../../src/cluster/placement/plan.ts";
+import {
+  type PlacementSettings,
+  type PlacementTable,
+  plan,
+} from "../../../../src/cluster/placement/plan.ts";
 import { settle } from "./cluster.ts";
 import type { TestNode } from "./cluster.ts";
 
@@ -151,4 +155,15 @@ describe("plan", () => {
     const stored = JSON.parse(JSON.stringify(table)) as PlacementTable;
     expect(settle(nodes, stored, distributed)).toEqual([]);
   });
+});
+
+test("gives a dead owner's partitions to their standby, even while it loads a checkpoint", () => {
+  const members = ["b", "c"].map((id) => ({
+    id,
+    state: "alive" as const,
+    caughtUp: new Set<number>(),
+  }));
+  const partitions = Array.from({ length: 6 }, () => ({ owner: "a", standbys: ["b"] }));
+  const table = plan(members, { version: 1, partitions }, distributed);
+  expect(table.partitions.map(({ owner }) => owner).join("")).toBe("bbbbbb");
 });
