@@ -49,6 +49,12 @@ test("continues with failed turns, a revert and an encrypted archive, and restor
     code: 0,
   });
   await expectHistory(await startNode({ directory: at("restored") }));
+  const more = [...key, "partitions.count=16"];
+  expect((await restore([...from, "--to-directory", at("split")], more)).output).toContain(
+    "Split 4",
+  );
+  const split = await startNode({ directory: at("split"), sets: more });
+  expect(await split.wire.askText(ACTOR, "jam")).toBe("tea,rice,jam");
 
   const upgraded = await startNode({ directory: at("data"), sets });
   await expectHistory(upgraded);

@@ -25,7 +25,7 @@ export const HISTORY_FORMATS = "34f44d5d";
 /** Checkpoints of version 11, and settings, digests and upgraded memories in the log (cluster version 8). */
 export const CHECKPOINT_11 = "bb98262b";
 /** Checkpoints of version 12, and the index of sleeping actors (cluster version 9). */
-export const CHECKPOINT_12 = "723ebaf8";
+export const CHECKPOINT_12 = "a5e7b386";
 
 export const RELEASES = [OLDEST, CLUSTER_VERSION_1, PREVIOUS] as const;
 /** One commit for each stored format that is not the format of a release. */
