@@ -37,7 +37,7 @@ export function addActorDelete(actor: Command): void {
         options,
       );
       const deleted = await session.client.actors.deleteActor({ address });
-      const what = deleted.existed ? "is deleted" : "does not exist, and its history is deleted";
+      const what = deleted.existed ? "is deleted" : "was deleted before";
       session.printer.sentence(`${address} ${what}. ${erasureText(deleted)}`, deleted);
     });
 }

@@ -70,9 +70,7 @@ test("nothing shows the past of a deleted actor, also after a kill", async () =>
   const byMs = Date.parse(/gone from the storage by (.+?Z)/.exec(printed)![1]!);
   expect(Math.floor((byMs - sinceMs) / DAY_MS)).toBe(2);
   expect(await caxton("actor", "list")).not.toContain("anna");
-  expect(await caxton("actor", "delete", anna, "--yes")).toContain(
-    "does not exist, and its history is deleted",
-  );
+  expect(await caxton("actor", "delete", anna, "--yes")).toContain("was deleted before");
   expect(await showing(anna, "SECRET-A")).toEqual([]);
 
   await restart();
