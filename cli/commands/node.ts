@@ -135,7 +135,7 @@ function storageText({ storage }: NodeStatus): string {
   const { durability, durabilityVerified } = storage;
   const profile = `${durability}${durabilityVerified ? "" : " (unverified)"}`;
   const space = totalBytesMax === 0 ? "" : ` of ${totalBytesMax}`;
-  const total = totalBytes === 0 ? "" : `; with all stored actors ${totalBytes}${space} bytes`;
+  const total = totalBytes === 0 ? "" : `; log and blobs together use ${totalBytes}${space} bytes`;
   return `${engine} ${directory}, ${profile}, ${bytes} of ${bytesMax} bytes${full ? ", FULL" : ""}${total}`;
 }
 

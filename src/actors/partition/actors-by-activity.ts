@@ -72,7 +72,6 @@ function* keysFrom(
   const isNear = ({ activeMs }: Actor): boolean => activeMs >= fromMs! && activeMs < toMs! + 1;
   const awake = shares
     .flatMap(({ actors }) => [...actors.values().filter(isNear)])
-
     .map(({ activeMs, address }) => activityKeyOf({ lastActiveMs: activeMs, address }));
   const keys = [...new Set([...awake, ...pages.flatMap((page) => page.keys)])]
     .filter(

@@ -7,9 +7,9 @@ export const STORAGE_ERRORS = define({
     http: 429,
     retryable: true,
     text: "Storage is full, so the node accepts no messages; or it is nearly full, so the node refuses growth.",
-    hint: "Free space on the file system, or raise storage.sizeBytesMax: the message says which of them is full. Accepted messages are kept, and the node continues by itself.",
+    hint: "The message says what is full. Free space on the file system, or raise storage.sizeBytesMax or the limit of the NATS account. Accepted messages are kept, and the node continues by itself.",
     startHint:
-      "Free space on the file system, or raise storage.sizeBytesMax: the message says which of them is full. Then start again. Accepted messages are kept.",
+      "The message says what is full. Free space on the file system, or raise storage.sizeBytesMax or the limit of the NATS account. Then start again. Accepted messages are kept.",
   },
   STORAGE_FAILED: {
     grpc: "UNAVAILABLE",
