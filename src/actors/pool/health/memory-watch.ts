@@ -8,9 +8,9 @@
  *     ample ── 90 % ──> scarce ── 100 % ──> full
  *     ample <── 85 % ── scarce <── 95 % ─── full
  *
- * While memory is scarce, workers unload idle actors. If it stays scarce, the node warns. From 95 % on it is nearly full, and
- * growth-guard.ts refuses new actors. While memory is full, the node refuses all new messages. That also ends after some time below 100 %,
- * because memory may never fall to 95 %.
+ * While memory is scarce, workers unload idle actors. If it stays scarce, the node warns. If it stays at 95 % or more, it is nearly full
+ * until it falls below 90 %, and growth-guard.ts refuses new actors. While memory is full, the node refuses all new messages.
+ * Both refusals also end after some time below the share at which they began, because memory may never fall further.
  */
 import type { Logger } from "../../../base/log/log.ts";
 import { MIB } from "../../../base/quantities/units.ts";
@@ -29,6 +29,8 @@ const RELIEVED_MS = 3 * RELIEF_MS;
 const SCARCE_FROM = 0.9;
 const SCARCE_TO = 0.85;
 const NEARLY_FULL = 0.95;
+/** Time below `NEARLY_FULL` after which new actors are accepted although memory is still scarce. */
+const STABLE_MS = 30_000;
 /** A garbage collection is forced when the buffers dropped since the last one exceed this share of `bytesMax`, unless memory use is low (see below). */
 const GARBAGE_SHARE = 0.06;
 /** While memory use is below this share of `bytesMax`, no collection is forced, because V8's own collections can partly run on other threads. */
@@ -50,12 +52,16 @@ export interface MemoryPorts {
 }
 
 export class MemoryWatch {
+  isNearlyFull = false;
   private readonly ports: MemoryPorts;
   private state: State = "ample";
   private sinceRelief = Infinity;
   private sinceAmple = 0;
   /** Time since memory use was last at the limit or above it. */
   private sinceLimit = Infinity;
+  /** Times for which memory use has been at or above `NEARLY_FULL`, and below it. One of them is 0. */
+  private highMs = 0;
+  private lowMs = 0;
   private usedBytes = 0;
   /** Bytes of the buffers that this thread dropped since the last garbage collection. */
   private droppedBytes = 0;
@@ -66,10 +72,6 @@ export class MemoryWatch {
 
   get isFull(): boolean {
     return this.state === "full";
-  }
-
-  get isNearlyFull(): boolean {
-    return this.usedBytes >= this.ports.bytesMax * NEARLY_FULL;
   }
 
   /** Set while memory is full, or is still scarce although idle actors were unloaded. */
@@ -95,9 +97,8 @@ export class MemoryWatch {
     if (this.sinceRelief === 0) this.ports.trim();
     const usedBytes = this.ports.usedBytes();
     const before = this.state;
-    const wasNearlyFull = this.isNearlyFull;
     this.usedBytes = usedBytes;
-    if (this.isNearlyFull !== wasNearlyFull) this.ports.changed();
+    this.checkNearlyFull(usedBytes / bytesMax);
     this.sinceLimit = usedBytes >= bytesMax ? 0 : this.sinceLimit + CHECK_MS;
     const isRelieved = before === "full" && this.sinceLimit > RELIEVED_MS;
     this.state = nextState(isRelieved ? "scarce" : before, usedBytes / bytesMax);
@@ -118,6 +119,17 @@ export class MemoryWatch {
       this.droppedBytes = 0;
       this.ports.collectGarbage();
     }
+  }
+
+  private checkNearlyFull(share: number): void {
+    this.highMs = share >= NEARLY_FULL ? this.highMs + CHECK_MS : 0;
+    this.lowMs = share >= NEARLY_FULL ? 0 : this.lowMs + CHECK_MS;
+    const changes = this.isNearlyFull
+      ? share < SCARCE_FROM || this.lowMs > STABLE_MS
+      : this.highMs > RELIEVED_MS;
+    if (!changes) return;
+    this.isNearlyFull = !this.isNearlyFull;
+    this.ports.changed();
   }
 }
 

@@ -80,11 +80,20 @@ test("takes messages again when memory stays just below the limit", () => {
   expect([states[0], states.at(-1)]).toEqual([true, false]);
 });
 
-test("reports when memory begins and ceases to be nearly full", () => {
+test("memory is nearly full only if unloading does not help, and until it is no longer scarce", () => {
   const watch = watched();
-  for (const bytes of [800, 940, 940]) watch.use(bytes);
+  for (let i = 0; i < 100; i++) watch.use(i % 10 === 0 ? 940 : 990);
   expect(watch.changes).toEqual([]);
-  for (const bytes of [950, 1000, 960, 940]) watch.use(bytes);
+  for (let i = 0; i < 30; i++) watch.use(950);
+  for (let i = 0; i < 300; i++) watch.use(i % 50 === 0 ? 950 : 910);
+  expect(watch.changes).toEqual([true]);
+  watch.use(890);
+  expect(watch.changes).toEqual([true, false]);
+});
+
+test("memory that stays just below 95 % ceases to be nearly full", () => {
+  const watch = watched();
+  for (let i = 0; i < 300; i++) watch.use(i < 30 ? 950 : 940);
   expect(watch.changes).toEqual([true, false]);
 });
 
