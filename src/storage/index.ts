@@ -11,6 +11,7 @@ export { copyStorage, partitionsOf, refuseUnlessEmpty } from "./copy-storage.ts"
 export {
   type EmbeddedStorageOptions,
   openEmbeddedStorage,
+  segmentBytesOf,
 } from "./embedded/open-embedded-storage.ts";
 export { beginRestore, checkRestoreTarget } from "./embedded/restore-mark.ts";
 export { withCheckpointFrame } from "./frame-codec.ts";

@@ -296,6 +296,8 @@ export interface Storage {
    * Rejects with STORAGE_UNAVAILABLE if the servers don't answer.
    */
   space(): Promise<StorageSpace>;
+  /** Frees the space that the engine keeps for reuse, if it keeps any. The kernel calls it every second while space is scarce. */
+  readonly freeReusable?: (() => Promise<void>) | undefined;
   /**
    * Returns the names of the servers whose copy of the data is missing or incomplete. Empty if the engine keeps no copies.
    * Rejects with STORAGE_UNAVAILABLE if the servers don't answer or have no majority.

@@ -85,11 +85,14 @@ async function openLocked(settings: Settings, unlock: () => void): Promise<Stora
   }
 }
 
+export function segmentBytesOf(sizeBytesMax: number): number {
+  const eighth = Math.floor(sizeBytesMax / 8 / COMMIT_ALIGN_BYTES) * COMMIT_ALIGN_BYTES;
+  return Math.min(Math.max(eighth, SEGMENT_BYTES_MIN), SEGMENT_BYTES_MAX);
+}
+
 function settingsOf(options: EmbeddedStorageOptions): Settings {
   const bytesMax = options.sizeBytesMax;
-  const eighth = Math.floor(bytesMax / 8 / COMMIT_ALIGN_BYTES) * COMMIT_ALIGN_BYTES;
-  const segmentBytes =
-    options.segmentBytes ?? Math.min(Math.max(eighth, SEGMENT_BYTES_MIN), SEGMENT_BYTES_MAX);
+  const segmentBytes = options.segmentBytes ?? segmentBytesOf(bytesMax);
   if (segmentBytes % COMMIT_ALIGN_BYTES !== 0 || segmentBytes < 8 * COMMIT_ALIGN_BYTES) {
     const text = `segmentBytes must be a multiple of ${COMMIT_ALIGN_BYTES}, at least eight of them.`;
     throw new CaxtonError("INVALID_CONFIG", text);
@@ -192,6 +195,7 @@ async function openData(
       incompleteCopies: () => Promise.resolve([]),
       bytesFree: () => bytesFreeIn(directory),
       space: () => measure(settings, log.usage().bytes, blobs.bytes()),
+      freeReusable: () => supply.freeReusable(),
       close: () => (closing ??= close()),
     };
   } catch (error) {

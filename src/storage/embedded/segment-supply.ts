@@ -136,6 +136,17 @@ export class SegmentSupply {
     this.prepare();
   }
 
+  /** Frees the files that wait for reuse, so that blobs can have their space. The prepared segment stays. */
+  async freeReusable(): Promise<void> {
+    while (this.#reusable.length > 0 && !this.#stopped()) {
+      // Counts as a preparation, so that `take` waits for it and does not report a full log.
+      this.#preparing ??= this.#freeFile(this.#reusable.pop()!).finally(() => {
+        this.#preparing = undefined;
+      });
+      await this.#preparing;
+    }
+  }
+
   /**
    * Frees the files that wait for reuse, and fills the prepared segments with zeros. Returns the number of the newest segment in
    * use. Neither its file nor an older one is reused from now on.

@@ -6,11 +6,11 @@
 import type { Config } from "../../../base/config/config-schema.ts";
 import type { Logger } from "../../../base/log/log.ts";
 import type { Tasks } from "../../../base/tasks.ts";
-import type { Storage, StorageSpace } from "../../../storage/index.ts";
+import type { StorageSpace } from "../../../storage/index.ts";
 import type { Shortages } from "../../contract/node.ts";
 import type { GrowthRefusal, GrowthRefusals } from "../../partition/state/growth-refusals.ts";
 import type { MemoryWatch } from "./memory-watch.ts";
-import { SpaceWatch } from "./space-watch.ts";
+import { type SpacePorts, SpaceWatch } from "./space-watch.ts";
 
 const CHECK_MS = 1000;
 const MEASURING = "measuring the storage";
@@ -18,7 +18,7 @@ const MEASURING = "measuring the storage";
 export interface GrowthPorts {
   readonly config: Config;
   readonly log: Logger;
-  readonly storage: Pick<Storage, "space">;
+  readonly storage: SpacePorts["storage"];
   readonly memory: Pick<MemoryWatch, "isFull" | "isNearlyFull" | "warning">;
   readonly historyBytes: () => number;
   /** Passes the refusals to all workers, also to those that start later. */

@@ -3,16 +3,13 @@
  *
  * Owns the last measurement.
  * 1. Only the free space refuses anything. `storage.sizeBytesMax` bounds the log, so any amount of blobs may be stored beside it.
- * 2. The reserve is a share of the whole space. It does not follow the load, and the nodes of a cluster agree on it.
+ * 2. The reserve is a share of the whole space. It does not follow the load. Each node measures its own space.
  * 3. The history counts as free for the refusals, because it is deleted when a write needs its space.
  * 4. Nothing is refused here without any free space. A write must fail then, because that makes the node unready and moves its partitions.
  */
 import { GIB, MIB } from "../../../base/quantities/units.ts";
-import type { Storage, StorageSpace } from "../../../storage/index.ts";
+import { segmentBytesOf, type Storage, type StorageSpace } from "../../../storage/index.ts";
 
-/** The smallest reserve is as large as a segment of the embedded log: this share of the log's limit, up to a maximum. */
-const SEGMENT_SHARE = 1 / 8;
-const SEGMENT_BYTES_MAX = 64 * MIB;
 /** Checkpoints and merges of the index write new blobs before they delete old ones, so they need more space as the data grows. */
 const RESERVE_SHARE = 0.05;
 const RESERVE_BYTES_MAX = GIB;
@@ -29,7 +26,7 @@ const BOUNDS: Readonly<Record<StorageSpace["boundBy"], { name: string; fix: stri
 };
 
 export interface SpacePorts {
-  readonly storage: Pick<Storage, "space">;
+  readonly storage: Pick<Storage, "space" | "freeReusable">;
   /** The setting `storage.sizeBytesMax`. */
   readonly logBytesMax: number;
   historyBytes(): number;
@@ -51,10 +48,12 @@ export class SpaceWatch {
 
   async check(): Promise<void> {
     const ports = this.#ports;
+    // Files that wait for reuse count as used, and nothing else frees them while sends are refused.
+    if (this.warning !== undefined) await ports.storage.freeReusable?.();
     this.measured = await ports.storage.space();
     const { bytes, bytesFree, boundBy } = this.measured;
     const spaceBytes = bytes + bytesFree;
-    const segmentBytes = Math.min(SEGMENT_BYTES_MAX, ports.logBytesMax * SEGMENT_SHARE);
+    const segmentBytes = segmentBytesOf(ports.logBytesMax);
     const shareBytes = Math.min(RESERVE_BYTES_MAX, spaceBytes * RESERVE_SHARE);
     const reserveBytes = Math.max(segmentBytes, shareBytes);
     const usableBytes = bytesFree + ports.historyBytes();

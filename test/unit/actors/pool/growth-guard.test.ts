@@ -10,11 +10,15 @@ class Scene {
   readonly space = { bytes: 0, bytesFree: Infinity, boundBy: "disk" as const };
   readonly memory = { isFull: false, isNearlyFull: false, warning: undefined };
   historyBytes = 0;
+  reusableBytes = 0;
   refusals: GrowthRefusals = {};
   readonly guard = new GrowthGuard({
     config: loadConfig({}),
     log: pino({ enabled: false }),
-    storage: { space: async () => this.space },
+    storage: {
+      space: async () => ({ ...this.space, bytesFree: this.space.bytesFree - this.reusableBytes }),
+      freeReusable: async () => void (this.reusableBytes = 0),
+    },
     memory: this.memory,
     historyBytes: () => this.historyBytes,
     announce: (refusals) => (this.refusals = refusals),
@@ -57,6 +61,13 @@ test("refuses nothing for the sake of the history", async () => {
   const scene = new Scene();
   scene.historyBytes = 40 * MIB;
   expect(await scene.statesAt(40, 20)).toEqual(["warns", "no sends"]);
+});
+
+test("frees the files that wait for reuse, but only when space is scarce", async () => {
+  const scene = new Scene();
+  scene.reusableBytes = 256 * MIB;
+  const states = ["fine", "fine", "no sends", "fine"];
+  expect(await scene.statesAt(1000, 1000, 300, 300)).toEqual(states);
 });
 
 test("leaves the refusals to the failing writes when no space is free", async () => {

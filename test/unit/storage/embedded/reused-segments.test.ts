@@ -17,6 +17,7 @@ import {
   codeOf,
   collect,
   failingFileSystem,
+  fillLog,
   openSmall,
   SMALL_SEGMENT_BYTES,
   systemError,
@@ -174,3 +175,18 @@ test("power that fails at any write, again and again, loses and revives no frame
   }
   expect(last).toBeGreaterThan(500);
 }, 90_000);
+
+test("the files that wait for reuse can be freed while the log is written", async () => {
+  const directory = await temporaryDirectory();
+  const storage = await openSmall(directory);
+  await storage.log.trim(0, await fillLog(storage, 0, 10_000));
+  const segments = (): number => storage.log.usage().bytes / SMALL_SEGMENT_BYTES;
+  await expect.poll(segments).toBeLessThan(20);
+  expect(segments()).toBeGreaterThan(16);
+  const append = (): Promise<number> => acked(storage, 0, frameOf("f", 10_000));
+  await Promise.all([storage.freeReusable!(), append(), append()]);
+  expect(segments()).toBeLessThan(7);
+  const last = await append();
+  await storage.close();
+  expect((await recover(directory)).index.last(0)).toBe(last);
+});
