@@ -206,6 +206,7 @@ export function createPool(options: KernelOptions, data: KernelData, inputs: Poo
     storage,
     memory,
     historyBytes: () => pool.retention.usage.bytes,
+    refusesChanges: () => health.changeRefusal() !== undefined,
     announce: (refusals) => pool.threads.set({ kind: "growth-refusals", refusals }),
   });
   later.set({ pool, health, growth });

@@ -92,8 +92,14 @@ export class PartitionProcessor {
   private readonly backoff = new MinHeap<Actor>();
   /** Called after an entry that may have given sleeping actors work. */
   onChange: (() => void) | undefined;
-  /** When the NATS stream had stored its newest message that has arrived, and the `elapsedMs` of that arrival. */
-  readonly streamed = { storedMs: 0, seenAtMs: -Infinity };
+  /** The progress in the NATS stream. The stream's intake writes it, and expiry reads it. */
+  readonly streamed = {
+    /** Time at which the stream stored the newest message that was processed. */
+    storedMs: 0,
+    /** The `elapsedMs` at which a message last arrived or ended its wait. */
+    seenAtMs: -Infinity,
+    waitsFor: (_address: string): boolean => false,
+  };
   turnsReplayed = 0;
   /** Number of messages that were accepted but not handled when recovery ended. */
   readonly recoveredPending: number;

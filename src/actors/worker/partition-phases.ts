@@ -41,8 +41,10 @@ export class PartitionPhases {
 
   setGrowthRefusals(refusals: GrowthRefusals): void {
     this.growthRefusals = refusals;
-    for (const { processor } of this.ports.partitions.values())
+    for (const { processor, upkeep } of this.ports.partitions.values()) {
       processor.state.local.growthRefusals = refusals;
+      upkeep.expiry.refusalsChanged();
+    }
   }
 
   finishRecovery(recovery: PartitionRecovery, clocksAheadMs: readonly number[]): void {

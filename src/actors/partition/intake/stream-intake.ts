@@ -99,6 +99,7 @@ export class StreamIntake {
     this.begins = stream.begins;
     this.latestS = stream.upToS;
     this.lastIdMs = processor.clock.servedMs();
+    processor.streamed.waitsFor = (address) => this.lanes.has(address);
     processor.state.clients.onExpired = (entry, endMs) => {
       if (stream.upTo === 0 || entry.wantsReply) return;
       // An id that is newer than `lastIdMs` came by another protocol and need not be kept. Ids of a deleted actor may only look newer: deletion renews them.
@@ -114,8 +115,7 @@ export class StreamIntake {
     if (message.n > this.newest) {
       this.newest = message.n;
       this.arrived.push(message);
-      const { streamed, clock } = this.processor;
-      [streamed.storedMs, streamed.seenAtMs] = [1000 * message.storedS, clock.elapsedMs()];
+      this.processor.streamed.seenAtMs = this.processor.clock.elapsedMs();
       // Begins to read the receiver now, so that the messages don't wait for their receivers one after another.
       this.isReceiverKnown(message);
     } else if (this.processor.state.stream.isDone(message.n)) {
@@ -221,6 +221,7 @@ export class StreamIntake {
    */
   private process(message: StreamedMessage): boolean {
     const { n, storedS, envelope } = message;
+    this.processor.streamed.storedMs = 1000 * storedS;
     if (this.processor.state.stream.isDone(n)) {
       this.settled.push(n);
       return true;
@@ -257,6 +258,7 @@ export class StreamIntake {
 
   private endWait(lane: Lane): void {
     const { key } = lane.shift()!;
+    this.processor.streamed.seenAtMs = this.processor.clock.elapsedMs();
     if (key !== undefined) this.waitingIds.delete(key);
   }
 

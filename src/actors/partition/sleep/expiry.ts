@@ -29,7 +29,7 @@ import { type IndexedSleeper, isStillListed, readSleeper } from "./stored-sleepe
 /** An agent's actors are checked at this share of its `expireAfterIdleMs`, and at least this often. */
 const CHECK_SHARE = 0.1;
 const CHECK_MS_MAX = 60_000;
-/** Time after a start or a suspension in which nothing expires, so that messages that have waited elsewhere can arrive. */
+/** Time after a start, a suspension or a refusal of messages in which nothing expires, so that messages that have waited elsewhere can arrive. */
 const GRACE_MS_MAX = 60_000;
 /** Time without a message from the NATS stream after which its backlog counts as read. */
 const BACKLOG_MS = 10_000;
@@ -72,6 +72,13 @@ export class Expiry {
     this.review();
   }
 
+  /** Called when the node begins or ceases to refuse messages. Acts at once, because the refusal may end before the next step. */
+  refusalsChanged(): void {
+    for (const share of this.#host.state.agents.values())
+      if (this.#isRefused(share)) this.#checks.delete(share);
+    this.review();
+  }
+
   /** Called in each round of the worker's loop while the partition is open. */
   step(): void {
     if (this.tickInMs <= 0) this.#begin();
@@ -107,18 +114,29 @@ export class Expiry {
 
   #isRunning(share: AgentShare): boolean {
     const { oldWork } = this.#host;
+    if (this.#isRefused(share)) return false;
     return idleLimitOf(share) < Infinity && share.suspended === undefined && !oldWork.isPaused;
+  }
+
+  /** Whether the node keeps messages from the agent's existing actors. Otherwise expiry continues in a shortage, which it may end. */
+  #isRefused({ isEphemeral, revision }: AgentShare): boolean {
+    const { refusesAll, durableSend, newActor, newDurableActor } =
+      this.#host.state.local.growthRefusals;
+    if (refusesAll || (durableSend && !isEphemeral)) return true;
+    // A subscriber that can't be created stalls the topics for all others.
+    return (newActor ?? newDurableActor) !== undefined && !!revision.manifest.subscribe?.length;
   }
 
   /** Returns the time of the last activity up to which the agent's actors expire now. */
   #untilMs(share: AgentShare): number {
-    const { clock, streamed } = this.#host;
+    const { clock, streamed, state } = this.#host;
     // Also ends a check that is still running when a new grace period has begun.
     if (!this.#isRunning(share) || (this.#checks.get(share)?.isGrace ?? true)) return -Infinity;
     // A wall clock that is set forward by mistake must not remove all actors.
     const nowMs = Math.min(clock.nowMs(), clock.elapsedMs() + this.#offsetMs);
-    // While a backlog arrives from NATS, later messages of it may be for actors that look idle.
-    const isArriving = streamed.seenAtMs + BACKLOG_MS > clock.elapsedMs();
+    // While a backlog arrives from NATS, later messages of it may be for actors that look idle. Waiting messages may hold the backlog up.
+    const isArriving =
+      state.stream.waiting.size > 0 || streamed.seenAtMs + BACKLOG_MS > clock.elapsedMs();
     return Math.min(nowMs, isArriving ? streamed.storedMs : Infinity) - idleLimitOf(share);
   }
 
@@ -144,7 +162,8 @@ export class Expiry {
     const { state, clock, replacements, rehearsals } = this.#host;
     const { activeMs, agent, phase, unwritten } = actor;
     if (activeMs > untilMs || !agent.actors.has(actor) || !hasNoWork(state, actor)) return false;
-    if (phase.kind !== "idle" || unwritten > 0 || hasSchedule(agent, actor.address)) return false;
+    if (phase.kind !== "idle" || unwritten > 0 || this.#expectsMessage(agent, actor.address))
+      return false;
     // Its crashes still count towards a suspension of the agent.
     const { windowMs } = actor.revision.manifest.supervision;
     if (actor.restartTimesMs.some((atMs) => atMs + windowMs > clock.servedMs())) return false;
@@ -226,15 +245,16 @@ export class Expiry {
     const { state, waker } = this.#host;
     const { address, share, head } = sleeper;
     if (!isStillListed(state, sleeper) || waker.isWaking(address)) return false;
-    if (head.activeMs > this.#untilMs(share) || hasSchedule(share, address)) return false;
+    if (head.activeMs > this.#untilMs(share) || this.#expectsMessage(share, address)) return false;
     waker.unlist(sleeper);
     this.#host.control({ kind: "expire", actor: address });
     return true;
   }
-}
 
-function hasSchedule({ name, revision }: AgentShare, address: string): boolean {
-  return revision.manifest.schedules.some((each) => scheduledActor(name, each) === address);
+  #expectsMessage({ name, revision }: AgentShare, address: string): boolean {
+    if (this.#host.streamed.waitsFor(address)) return true;
+    return revision.manifest.schedules.some((each) => scheduledActor(name, each) === address);
+  }
 }
 
 /** During a rollout, the longer time of the two versions counts. */

@@ -21,6 +21,8 @@ export interface GrowthPorts {
   readonly storage: SpacePorts["storage"];
   readonly memory: Pick<MemoryWatch, "isFull" | "isNearlyFull" | "warning">;
   readonly historyBytes: () => number;
+  /** Whether the storage is full or unreachable. */
+  refusesChanges(): boolean;
   /** Passes the refusals to all workers, also to those that start later. */
   announce(refusals: GrowthRefusals): void;
 }
@@ -59,6 +61,8 @@ export class GrowthGuard {
   start(tasks: Tasks): void {
     void tasks.run(MEASURING, () => this.checkStorage());
     tasks.every(MEASURING, CHECK_MS, () => this.checkStorage());
+    // A measurement may not end while the storage is unreachable.
+    tasks.every("reviewing the refusals", CHECK_MS, () => this.update());
   }
 
   async checkStorage(): Promise<void> {
@@ -66,13 +70,14 @@ export class GrowthGuard {
     this.update();
   }
 
-  /** Called after each measurement of the storage, and when the memory begins or ceases to be nearly full. */
+  /** Called every second, and when the memory begins or ceases to be nearly full. */
   update(): void {
     const { log } = this.#ports;
     const [refusals, before] = [this.#decide(), this.#reason];
     if (JSON.stringify(refusals) === JSON.stringify(this.#refusals)) return;
     this.#refusals = refusals;
     this.#ports.announce(refusals);
+    if (this.#reason === before) return;
     if (this.#reason === undefined) log.info("allowed growth again");
     else if (before === undefined) log.warn({ reason: this.#reason }, "refused growth");
   }
@@ -95,6 +100,7 @@ export class GrowthGuard {
       newActor: memory.isNearlyFull ? refusal("MEMORY_FULL", "new actors", ofMemory) : undefined,
       newDurableActor: ofStorage,
       durableSend: refusesSends ? ofStorage : undefined,
+      refusesAll: memory.isFull || this.#ports.refusesChanges() || undefined,
     };
   }
 }

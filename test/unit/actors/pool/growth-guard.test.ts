@@ -11,6 +11,7 @@ class Scene {
   readonly memory = { isFull: false, isNearlyFull: false, warning: undefined };
   historyBytes = 0;
   reusableBytes = 0;
+  refusesChanges = false;
   refusals: GrowthRefusals = {};
   readonly guard = new GrowthGuard({
     config: loadConfig({}),
@@ -21,6 +22,7 @@ class Scene {
     },
     memory: this.memory,
     historyBytes: () => this.historyBytes,
+    refusesChanges: () => this.refusesChanges,
     announce: (refusals) => (this.refusals = refusals),
   });
 
@@ -83,4 +85,18 @@ test("refuses only new actors while memory is nearly full", () => {
   scene.memory.isNearlyFull = false;
   scene.guard.update();
   expect(scene.refusals).toEqual({});
+});
+
+test("notifies the partitions while the node refuses all messages", () => {
+  const scene = new Scene();
+  const announced = [
+    [true, false],
+    [false, false],
+    [false, true],
+  ].map(([isMemoryFull, isStorageFull]) => {
+    [scene.memory.isFull, scene.refusesChanges] = [isMemoryFull!, isStorageFull!];
+    scene.guard.update();
+    return scene.refusals;
+  });
+  expect(announced).toEqual([{ refusesAll: true }, {}, { refusesAll: true }]);
 });

@@ -1,6 +1,7 @@
 /** Actors that stay idle for `spec.expireAfterIdleMs` are removed. */
 import { expect, test } from "vitest";
 import { SOCKET_KEY_PREFIX } from "../../../../../src/actors/message/socket-headers.ts";
+import type { GrowthRefusals } from "../../../../../src/actors/partition/state/growth-refusals.ts";
 import { lettersIn, type ShardDriver } from "../../../../support/shard-driver.ts";
 import {
   AGENT,
@@ -22,6 +23,18 @@ import {
 const [ANNA, BEN] = [at("anna"), at("ben")];
 const MINUTE_MS = 60_000;
 const expiring = (more = "") => ({ name: "probe", wasm, spec: `expireAfterIdleMs: 1d, ${more}` });
+
+const SHORT = { code: "STORAGE_FULL", reason: "short" } as const;
+
+function refuse(driver: ShardDriver, refusals: GrowthRefusals): void {
+  driver.handle({ kind: "growth-refusals", refusals });
+}
+
+const refusingForDays = (refusals: GrowthRefusals) => (driver: ShardDriver) => {
+  refuse(driver, refusals);
+  for (const ms of [0, DAY_MS, DAY_MS]) pass(driver, ms);
+  refuse(driver, {});
+};
 
 function shard(more = "", awakeActorBytesMax = 0): ShardDriver {
   const driver = sleepyShard([expiring(more)], { awakeActorBytesMax });
@@ -148,6 +161,8 @@ test.for<[string, (driver: ShardDriver) => void]>([
       driver.handle({ kind: "resume", partition: 0 });
     },
   ],
+  ["a refusal of sends", refusingForDays({ newDurableActor: SHORT, durableSend: SHORT })],
+  ["a refusal of all messages", refusingForDays({ refusesAll: true })],
   [
     "an outage",
     (driver) => {
@@ -165,6 +180,54 @@ test.for<[string, (driver: ShardDriver) => void]>([
   expect(driver.ask(ANNA, "count 0")?.text).toBe("5");
   pass(driver, 1);
   expect([infoOf(driver, BEN), shareOf(driver).actors]).toEqual([undefined, 1]);
+});
+
+test.for<[string, GrowthRefusals, number]>([
+  ["", { newActor: SHORT, newDurableActor: SHORT }, 0],
+  ["durability: ephemeral", { newDurableActor: SHORT, durableSend: SHORT }, 0],
+  ["subscribe: [feed]", { newDurableActor: SHORT }, 1],
+])(
+  "a shortage stops expiry only if it holds up the actor's messages: '%s'",
+  ([spec, refusals, left]) => {
+    const driver = shard(spec);
+    driver.ask(ANNA, "count 5");
+    refusingForDays(refusals)(driver);
+    expect(shareOf(driver).actors).toBe(left);
+  },
+);
+
+test.for(PLACES)(
+  "an actor that is %s does not expire while a send from NATS waits for it",
+  ([, place]) => {
+    const driver = shard("limits: {mailboxBytesMax: 2048, messageBytesMax: 2048}");
+    const storedNow = (id: string) => ({ id, storedS: Math.floor(driver.nowMs / 1000) });
+    const large = `put key ${"x".repeat(1200)}`;
+    driver.ask(ANNA, "count 5");
+    driver.ask(BEN, `wait 1 ${3 * DAY_MS}`);
+    driver.submit(BEN, large);
+    driver.stream(1, ANNA, large, storedNow("first"));
+    driver.settle();
+    pass(driver, DAY_MS / 2);
+    place(driver);
+    pass(driver, DAY_MS);
+    driver.stream(2, BEN, large, storedNow("second"));
+    for (const ms of [0, MINUTE_MS, MINUTE_MS]) pass(driver, ms);
+    expect(driver.streamSettled).toEqual([]);
+    expect(driver.ask(ANNA, "count 0")?.text).toBe("5");
+  },
+);
+
+test("waiting sends to new actors delay expiry, because unread sends may be behind them", () => {
+  const driver = shard();
+  driver.ask(ANNA, "count 5");
+  refuse(driver, { newActor: SHORT });
+  driver.stream(1, BEN, "count 1", { id: "id", storedS: Math.floor(driver.nowMs / 1000) - 1 });
+  for (const ms of [0, 2 * DAY_MS]) pass(driver, ms);
+  refuse(driver, {});
+  pass(driver, MINUTE_MS);
+  expect(infoOf(driver, ANNA)).toBeDefined();
+  pass(driver, MINUTE_MS);
+  expect(infoOf(driver, ANNA)).toBeUndefined();
 });
 
 test("a wall clock that is set forward removes no actor", () => {
