@@ -92,6 +92,8 @@ export class CaxtonError extends Error {
   readonly hint: string | undefined;
   /** True if the error came after the message was accepted or the work was done, whatever its code says. */
   readonly isAfterEffect: boolean;
+  /** True for STORAGE_FULL if space is only short, so that the node still runs turns. */
+  readonly isGrowthRefusal: boolean;
 
   constructor(
     code: ErrorCode,
@@ -102,6 +104,7 @@ export class CaxtonError extends Error {
       retryAfterMs?: number | undefined;
       hint?: string | undefined;
       isAfterEffect?: boolean;
+      isGrowthRefusal?: boolean;
       cause?: unknown;
     } = {},
   ) {
@@ -117,6 +120,7 @@ export class CaxtonError extends Error {
     this.retryAfterMs = options.retryAfterMs;
     this.hint = options.hint;
     this.isAfterEffect = options.isAfterEffect ?? false;
+    this.isGrowthRefusal = options.isGrowthRefusal ?? false;
   }
 }
 
@@ -136,17 +140,19 @@ export interface EncodedError extends Pick<
 > {
   readonly findingsOmitted?: number;
   readonly isAfterEffect?: boolean;
+  readonly isGrowthRefusal?: boolean;
   readonly hint?: string;
 }
 
 export function encodeError(thrown: unknown): EncodedError {
-  const { code, message, findings, findingsOmitted, retryAfterMs, isAfterEffect, hint } =
-    asCaxtonError(thrown);
+  const error = asCaxtonError(thrown);
+  const { code, message, findings, findingsOmitted, retryAfterMs, isAfterEffect, hint } = error;
   const encoded = { code, message, findings, retryAfterMs, isAfterEffect };
   return {
     ...encoded,
     ...(hint !== undefined && { hint }),
     ...(findingsOmitted > 0 && { findingsOmitted }),
+    ...(error.isGrowthRefusal && { isGrowthRefusal: true }),
   };
 }
 

@@ -5,7 +5,7 @@
 import type { JetStreamManager, JsMsg, StreamInfo } from "@nats-io/jetstream";
 import { isMailboxCode, isStuckReceiver } from "../../actors/partition/index.ts";
 import type { NodeKernel, Stall, StallLimits } from "../../actors/contract/index.ts";
-import { type ErrorCode, ERRORS } from "../../base/errors.ts";
+import { type CaxtonError, type ErrorCode, ERRORS } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { bytesMaxOf } from "./streams.ts";
 
@@ -27,6 +27,7 @@ const FORGET_MS = 10_000;
 
 interface Refusals {
   readonly code: ErrorCode;
+  readonly isGrowthRefusal: boolean;
   /** Time of the first refusal with this code since the last acceptance. */
   sinceMs: number;
   lastMs: number;
@@ -47,14 +48,16 @@ export class TopicOverflow {
   }
 
   /** Called when a subscriber can't accept a message now. Returns false if the message must become a dead letter. */
-  mayWait({ seq, time }: JsMsg, receiver: string, code: ErrorCode): boolean {
+  mayWait({ seq, time }: JsMsg, receiver: string, error: CaxtonError): boolean {
+    const { code, isGrowthRefusal } = error;
     const [known, lastMs] = [this.#refusing.get(receiver), performance.now()];
     const isSameCause =
-      known !== undefined && (known.code === code || [known.code, code].every(isMailboxCode));
-    const refusals = isSameCause ? known : { code, sinceMs: lastMs, lastMs };
+      known?.isGrowthRefusal === isGrowthRefusal &&
+      (known.code === code || [known.code, code].every(isMailboxCode));
+    const refusals = isSameCause ? known : { code, isGrowthRefusal, sinceMs: lastMs, lastMs };
     refusals.lastMs = lastMs;
     this.#refusing.set(receiver, refusals);
-    if (!this.#isStuck(refusals)) return true;
+    if (isGrowthRefusal || !this.#isStuck(refusals)) return true;
     return seq > this.#upTo && Date.now() - time.getTime() <= this.#ports.ageMs * AGE_SHARE;
   }
 

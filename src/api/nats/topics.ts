@@ -203,7 +203,7 @@ export class Topics {
       return "settled";
     } catch (thrown) {
       const error = asCaxtonError(thrown);
-      const mayWait = !isRefusal(error.code) && overflow.mayWait(sent, receiver, error.code);
+      const mayWait = !isRefusal(error.code) && overflow.mayWait(sent, receiver, error);
       return mayWait ? this.wait(sent, error) : this.refuse(published, agent, error);
     }
   }

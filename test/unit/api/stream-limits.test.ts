@@ -3,6 +3,7 @@ import type { JetStreamManager, JsMsg } from "@nats-io/jetstream";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { sendStreamOf } from "../../../src/api/nats/send-stream.ts";
 import { TopicOverflow, type TopicOverflowPorts } from "../../../src/api/nats/topic-overflow.ts";
+import { CaxtonError, decodeError, encodeError } from "../../../src/base/errors.ts";
 import type { Logger } from "../../../src/base/log/log.ts";
 import type { GatewaySubjects } from "../../../src/base/nats/subjects.ts";
 
@@ -30,7 +31,8 @@ test.each([
     const stall = { stoppedMs: 0, hungMs: 0 };
     const overflow = new TopicOverflow({ jsm, log, ageMs, stall, actors }, "topics");
     const message = { seq: 1, time: new Date(Date.now() - HOUR_MS) } as JsMsg;
-    const refuse = () => overflow.mayWait(message, "default/a/default", "MAILBOX_FULL");
+    const refuse = () =>
+      overflow.mayWait(message, "default/a/default", new CaxtonError("MAILBOX_FULL"));
     refuse();
     overflow.checkSpace(await jsm.streams.info("topics"), 1);
     await overflow.checkSubscribers();
@@ -48,12 +50,27 @@ test("a subscriber that accepts messages between the refusals of a quota is not 
     return overflow.mayWait(
       { seq: 1, time: new Date(0) } as JsMsg,
       "a/b/default",
-      "STORAGE_QUOTA_EXCEEDED",
+      new CaxtonError("STORAGE_QUOTA_EXCEEDED"),
     );
   };
   expect([refuseAt(0), refuseAt(599_000)]).toEqual([true, true]);
   overflow.accepted("a/b/default");
   expect([refuseAt(1_198_000), refuseAt(1_199_000)]).toEqual([true, false]);
+});
+
+test("a refusal of growth, also by another node, does not count as time with a full log", () => {
+  using now = vi.spyOn(performance, "now");
+  const ports = { ageMs: 0, stall: { stoppedMs: 30_000, hungMs: 600_000 } } as TopicOverflowPorts;
+  const overflow = new TopicOverflow(ports, "topics");
+  const refuseAt = (ms: number, isGrowthRefusal: boolean) => {
+    now.mockReturnValue(ms);
+    const error = decodeError(
+      encodeError(new CaxtonError("STORAGE_FULL", "", { isGrowthRefusal })),
+    );
+    return overflow.mayWait({ seq: 1, time: new Date(0) } as JsMsg, "a/b/default", error);
+  };
+  expect([0, HOUR_MS].map((ms) => refuseAt(ms, true))).toEqual([true, true]);
+  expect([1, 30_001].map((ms) => refuseAt(HOUR_MS + ms, false))).toEqual([true, false]);
 });
 
 test.each([

@@ -381,9 +381,9 @@ function correlationOf(eventToken: string): bigint {
 }
 
 function refusalError(code: ErrorCode, reason: string): CaxtonError {
-  return new CaxtonError(
-    code,
-    reason,
-    ERRORS[code].retryable ? { retryAfterMs: RETRY_AFTER_MS } : {},
-  );
+  return new CaxtonError(code, reason, {
+    retryAfterMs: ERRORS[code].retryable ? RETRY_AFTER_MS : undefined,
+    // A message never reaches a partition's intake while the storage is really full.
+    isGrowthRefusal: code === "STORAGE_FULL",
+  });
 }

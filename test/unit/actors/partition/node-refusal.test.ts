@@ -54,12 +54,15 @@ test("a shortage of storage refuses new durable actors, and then sends to durabl
   ]);
 });
 
-test("a sleeping actor does not count as new", () => {
-  const driver = started(ALL);
+test.for(["ask", "send", "NATS"])("a sleeping actor does not count as new: %s", (way) => {
+  const driver = started({ newActor: OF_MEMORY, newDurableActor: OF_STORAGE });
   driver.ask(ONE, `put large ${"x".repeat(10_000)}`);
   for (let i = 0; i < 3; i++) driver.checkpoint();
   expect(driver.query({ kind: "status", partition: 0 })).toMatchObject({ sleepingActors: 1 });
-  expect(driver.ask(ONE, "get small")?.text).toBe("abc");
+  if (way === "NATS") driver.stream(1, ONE, "put sent a");
+  else driver.submit(ONE, "put sent a", { wantsReply: way === "ask" });
+  driver.settle();
+  expect(["small", "sent"].map((key) => driver.ask(ONE, `get ${key}`)?.text)).toEqual(["abc", "a"]);
 });
 
 test("the sends and timers of agents may still add actors and data", () => {
@@ -79,6 +82,28 @@ test("a send from NATS waits for the end of the shortage", () => {
   driver.settle();
   expect(driver.streamSettled).toEqual([]);
   driver.handle({ kind: "growth-refusals", refusals: {} });
+  driver.ask(ONE, "self");
+  expect(driver.ask(ONE, "get sent")?.text).toBe("a");
+});
+
+test("a send that waits for the end of the shortage is not abandoned, even if its receiver is stuck", () => {
+  const driver = started(ALL);
+  driver.control({ kind: "suspend", agent: "default/probe", reason: "" });
+  driver.stream(1, ONE, "put sent a");
+  const abandoned = [{ partition: 0, upTo: 1, limits: { stoppedMs: 0, hungMs: 0 } }];
+  for (let checks = 0; checks < 3; checks++) {
+    driver.settle();
+    driver.nowMs += 1000;
+    driver.handle({
+      kind: "stream",
+      messages: [],
+      bytes: Buffer.alloc(0),
+      disposed: [],
+      abandoned,
+    });
+  }
+  driver.handle({ kind: "growth-refusals", refusals: {} });
+  driver.control({ kind: "resume", agent: "default/probe" });
   driver.ask(ONE, "self");
   expect(driver.ask(ONE, "get sent")?.text).toBe("a");
 });
