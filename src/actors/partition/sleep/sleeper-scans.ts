@@ -54,12 +54,14 @@ export class SleeperScan {
   #pending = 0;
   /** Woken actors that may not have had a turn yet, with their counts of turns. */
   readonly #woken = new Map<Actor, number>();
+  readonly #agentAtStart: Pick<AgentShare, "generation" | "suspended">;
 
   constructor(host: PartitionProcessor, share: AgentShare, ports: ScanPorts) {
     this.#host = host;
     this.#share = share;
     this.#sleepers = share.sleepers!;
     this.#ports = ports;
+    this.#agentAtStart = { generation: share.generation, suspended: share.suspended };
   }
 
   /** Wakes the actors that are due by `untilMs()`, and returns when the next one is due. */
@@ -87,12 +89,17 @@ export class SleeperScan {
 
   /** Wakes the wanted actors. Also finds examples for the cohorts that have none. */
   *byKey({ cohorts, packs }: Wanted): Steps {
+    // Emptying packs may pause, so the actors that have work come first.
+    if (cohorts.size > 0 && packs.size > 0) yield* this.byKey({ cohorts, packs: new Set() });
     const sleepers = this.#sleepers;
     const { state } = this.#host;
     const hasMore = (): boolean =>
       sleepers.cohorts.values().some((each) => isWanted(each, cohorts)) ||
       packs.values().some((pack) => sleepers.packBytes.has(pack));
-    for (let from: string | undefined = ""; from !== undefined && hasMore();) {
+    for (
+      let from: string | undefined = "";
+      from !== undefined && hasMore() && !this.#givesWay(packs);
+    ) {
       const listing = { from, keysMax: PAGE_KEYS, skipDamage: this.#skipDamage };
       const page: SleeperPage = yield* listSleepers(state, this.#share, listing);
       const wanted = page.sleepers.flatMap(({ address, head }) => {
@@ -104,6 +111,13 @@ export class SleeperScan {
       yield* this.#wake(wanted, packs);
       from = page.next;
     }
+  }
+
+  /** Whether a scan that empties packs must end, because a change of the agent may have given sleepers work. The next scan does both. */
+  #givesWay(packs: Wanted["packs"] | undefined): boolean {
+    const { generation, suspended } = this.#agentAtStart;
+    const share = this.#share;
+    return !!packs?.size && (share.generation !== generation || share.suspended !== suspended);
   }
 
   readonly #skipDamage = (damage: Unreadable): void => {
@@ -123,7 +137,9 @@ export class SleeperScan {
   *#wakeAtOnce(addresses: readonly string[], packs?: Wanted["packs"]): Steps {
     const { state, waker, ports, clock } = this.#host;
     const pausedUntilMs = packs?.size ? clock.servedMs() + SCARCE_PAUSE_MS : 0;
-    yield () => clock.servedMs() >= pausedUntilMs || !ports.isMemoryScarce();
+    yield () =>
+      clock.servedMs() >= pausedUntilMs || !ports.isMemoryScarce() || this.#givesWay(packs);
+    if (this.#givesWay(packs)) return;
     yield () => this.#ports.mayWake() && this.#hasSpace();
     for (const address of addresses) {
       this.#pending++;

@@ -149,6 +149,25 @@ test("packs are emptied slowly while memory is scarce", () => {
   expect(isStored(driver, "secret")).toBe(false);
 });
 
+test("the pause in emptying packs does not delay a sleeper that has mail", () => {
+  const driver = withGroups();
+  driver.control({ kind: "suspend", agent: AGENT, reason: "" });
+  sendAll(driver, [at("c0")], "put mail read");
+  driver.control({ kind: "delete", actor: at("erased") });
+  driver.checkpoint();
+  renew(driver, "flush", false);
+  expect(driver.state.actors.size).toBe(0);
+  driver.handle({ kind: "relieve" });
+  const query = { kind: "renew", partition: 0, name: "renew", replacesPacks: true } as const;
+  for (let asks = 0; asks < 10; asks++) expect(driver.query(query)).toBeUndefined();
+  driver.control({ kind: "resume", agent: AGENT });
+  driver.settle();
+  expect(valueOf(driver, at("c0"), "mail")).toBe("read");
+  driver.checkpoint();
+  renew(driver, "renew", true);
+  expect(isStored(driver, "secret")).toBe(false);
+});
+
 test("an erasure spares an actor that was created again, and ends", () => {
   const driver = withGroups();
   driver.control({ kind: "delete", actor: at("erased") });
