@@ -70,7 +70,7 @@ export function applyControl(
       break;
     case "expire":
     case "destroy":
-      endActor(state, control.actor, follow);
+      endActor(state, control, follow);
       break;
     case "schedule-run":
     case "schedule-trigger":

@@ -38,7 +38,11 @@ function dropDeadLetters(
 }
 
 /** Ends an actor that has no open handlers. Messages that wait for it go to a new actor, which takes over its object. */
-export function endActor(state: PartitionState, address: string, follow: ControlFollowUp): void {
+export function endActor(
+  state: PartitionState,
+  { actor: address, socketEnds = 0 }: { readonly actor: string; readonly socketEnds?: number },
+  follow: ControlFollowUp,
+): void {
   const share = state.agents.get(agentOf(address))!;
   share.hasEndedActors = true;
   share.restoreOutcome?.forget(address);
@@ -50,7 +54,7 @@ export function endActor(state: PartitionState, address: string, follow: Control
   if (mayHaveSockets || state.socketKeys.has(actor)) follow.resetRooms.push(actor);
   // Removes the fired timers first, because a reset of the memory would make dead letters of them.
   while (actor.answers.first !== undefined) state.consume(actor, actor.answers.first.seq);
-  if (actor.inbox.length === 0) {
+  if (actor.inbox.length === socketEnds) {
     removeWhole(state, actor, follow);
     actor.agent.countActor(state.id, -1);
     return;

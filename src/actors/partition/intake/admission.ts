@@ -12,7 +12,7 @@ import type { PartitionState } from "../state/partition-state.ts";
 import { newActorRefusal, sendRefusal } from "../state/quota-use.ts";
 import { CANCELLED_DEADLINE_MS } from "../state/unhandled-events.ts";
 import type { PartitionProcessor } from "../processor.ts";
-import { socketEventOf, socketMessageRefusal } from "./socket-admission.ts";
+import { isSocketEnd, socketEventOf, socketMessageRefusal } from "./socket-admission.ts";
 
 export interface Refusal {
   readonly code: ErrorCode;
@@ -81,12 +81,15 @@ export function refusalOf(
   const event = isSend ? socketEventOf(envelope) : undefined;
   const expired = event === "message" ? socketMessageRefusal(state, actor, envelope) : undefined;
   if (expired !== undefined) return expired;
-  // A late end of a socket must not create a deleted actor again, which would bring its key back.
-  if (actor === undefined && (event === "close" || event === "forget")) {
+  // A late event of a socket must not create an actor again that was deleted or has ended, which would bring its key back.
+  if (
+    actor === undefined &&
+    (isSocketEnd(event) || (share.hasEndedActors && socketEventOf(envelope) === "resume"))
+  ) {
     return { code: "SOCKET_EXPIRED", reason: "The actor of the socket does not exist." };
   }
   // The end of a socket is exempt from the storage quota: it frees data, and there is at most one for each socket that was accepted.
-  const mayGrow = isSend && event !== "close" && event !== "forget";
+  const mayGrow = isSend && !isSocketEnd(event);
   const overQuota =
     (actor ? undefined : newActorRefusal(share, state)) ??
     (mayGrow ? sendRefusal(share, state) : undefined);

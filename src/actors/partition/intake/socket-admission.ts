@@ -30,6 +30,20 @@ export function socketEventOf(envelope: Buffer): SocketEvent | undefined {
   return findHeader(envelope, 0, SOCKET_EVENT_HEADER) as SocketEvent | undefined;
 }
 
+export function isSocketEnd(event: SocketEvent | undefined): boolean {
+  return event === "close" || event === "forget";
+}
+
+/** Counts the ends of sockets at the head of the mailbox. They are no reason to create the actor again after `destroy`. */
+export function leadingSocketEnds({ inbox }: Actor): number {
+  let count = 0;
+  for (const { bytes, offset } of inbox) {
+    if (!isSocketEnd(socketEventOf(bytes.subarray(offset)))) break;
+    count++;
+  }
+  return count;
+}
+
 /** Whether this WebSocket message is a duplicate, which the client or its node has resent because an acknowledgement was lost. */
 export function isSocketRepeat(state: PartitionState, envelope: Buffer): boolean {
   if (state.socketKeys.isEmpty) return false;

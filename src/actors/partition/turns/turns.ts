@@ -16,6 +16,7 @@ import type { FailureFields } from "../../../storage/frame-codec.ts";
 import { TURN_DONE, TURN_FAILED, TURN_LEFT_OPEN } from "./turn-batch.ts";
 import type { SendCounter, TurnBatch, TurnFailure } from "./turn-batch.ts";
 import { EFFECT_AT_KIND, EFFECT_DESTROY, effectOffsets } from "../../message/effects.ts";
+import { leadingSocketEnds } from "../intake/socket-admission.ts";
 import { FLAG_CANCEL, FLAG_REPLY } from "../../message/envelope-codes.ts";
 import { shortenRequests } from "../../message/logged-requests.ts";
 import { TurnMetrics } from "../state/turn-metrics.ts";
@@ -444,7 +445,11 @@ export class Turns {
   }
 
   private endIfDestroyed(actor: Actor): void {
-    if (actor.mayEnd) this.host.control({ kind: "destroy", actor: actor.address });
+    if (!actor.mayEnd) return;
+    // The entry has the count, because a recovery may have other parts of the mailbox in pages.
+    const socketEnds = leadingSocketEnds(actor);
+    const control = { kind: "destroy", actor: actor.address } as const;
+    this.host.control(socketEnds > 0 ? { ...control, socketEnds } : control);
   }
 
   private finish(

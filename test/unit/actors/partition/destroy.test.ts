@@ -63,6 +63,40 @@ test.for(["", "durability: ephemeral"])(
   },
 );
 
+const socketEvent = (event: string) => ({
+  headers: { "http-socket-event": event },
+  wantsReply: event === "resume",
+});
+
+test.for(["close", "forget", "resume"])(
+  "the %s of a socket does not create an ended actor again",
+  (event) => {
+    const driver = shard();
+    driver.ask(ANNA, "destroy");
+    const id = driver.submit(ANNA, "self", socketEvent(event));
+    driver.settle();
+    expect(driver.told.find(({ requestId }) => requestId === id)).toMatchObject({
+      code: "SOCKET_EXPIRED",
+    });
+    expect(shareOf(driver).actors).toBe(0);
+  },
+);
+
+test.for([0, 1])(
+  "ends of sockets in the mailbox create an actor only with other messages: %i",
+  (others) => {
+    const driver = shard();
+    driver.ask(ANNA, `destroy-wait 1 ${DAY_MS}`);
+    for (const event of ["close", "forget"]) driver.submit(ANNA, "self", socketEvent(event));
+    for (const _ of numbers(others)) driver.submit(ANNA, "put key value");
+    driver.settle();
+    pass(driver, DAY_MS);
+    expect([shareOf(driver).actors, lettersIn(driver)]).toEqual([others, []]);
+    expectSameAsLog(driver);
+    expect(driver.ask(ANNA, "get key")?.text).toBe(others ? "value" : "none");
+  },
+);
+
 test("messages in pages go to the new actor", () => {
   const driver = shard();
   driver.ask(ANNA, "count 1000");
