@@ -10,6 +10,9 @@ import { Past } from "../../src/history/rebuild/past.ts";
 import { storedSource } from "../../src/history/rebuild/stored-source.ts";
 import { rangeEnd, rangeStart } from "../../src/history/views/step-range.ts";
 import { systemScheduler } from "../../src/base/scheduler.ts";
+import { hashAddressText, partitionOf } from "../../src/actors/message/index.ts";
+import { stateChanges } from "../../src/history/traces/log-jobs.ts";
+import { SLEEPY } from "../support/sleepy-servers.ts";
 import { AgentKernel } from "../support/agent-kernel.ts";
 
 const source = (version: number) => `let total = 0;
@@ -189,4 +192,33 @@ test("admits the job of a namespace while another one has taken all", async () =
   const addresses = [...Array<string>(5).fill(ADDRESS), ...Array<string>(3).fill("pay/bank/a")];
   const codes = await Promise.all(addresses.map(codeFor));
   expect(codes.flatMap((code, i) => (code === "OVERLOADED" ? [i] : []))).toEqual([4, 7]);
+});
+
+test("the state history shows an expiry, although the keys were set before the log begins", async () => {
+  const own = await AgentKernel.start(SLEEPY);
+  onTestFinished(() => own.stop());
+  await own.deploy("counter", source(1));
+  for (const key of ["a", "b"]) await own.ask(`counter/${key}`);
+  await own.restart();
+  const partition = partitionOf(hashAddressText(ADDRESS), 4);
+  const first = (await own.storage.log.lastSequence(partition)) + 1;
+  await own.deploy("counter", source(1), { expireAfterIdleMs: 1000 });
+  const ends = async (stored = storedSource(own.storage)) => {
+    const scan = (id: number, from: number) => stored.log.scan(id, Math.max(from, first));
+    const start = { ...(await nodeIdentity(own.storage, 4)), limits: own.config.limits };
+    const bounds = () => Promise.resolve(NO_BOUNDS);
+    const past = new Past({ ...start, source: stored, bounds, code: new PastCode(stored) });
+    // Only the list's own scan lacks the old frames, like a rebuild that starts at a checkpoint.
+    const trimmed = { ...past.ports, source: { ...stored, log: { ...stored.log, scan } } };
+    const listed = Object.assign(new Past(trimmed), { open: past.open.bind(past) });
+    const range = { partition, first, last: await own.storage.log.lastSequence(partition) };
+    const after = { frame: 0, ordinal: 0 };
+    const request = { address: ADDRESS, prefix: "total", pageSize: 10, after, range };
+    const { value } = await stateChanges(listed, request).next();
+    await Promise.all([past.close(), listed.close()]);
+    return value.items;
+  };
+  await expect
+    .poll(ends, { timeout: 20_000 })
+    .toMatchObject([{ key: "total", value: undefined, sender: "expire" }]);
 });

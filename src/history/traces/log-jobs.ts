@@ -12,8 +12,8 @@ import {
 } from "../../actors/log/index.ts";
 import { MessageTrace } from "./message-trace.ts";
 import { type Search, searchBackwards } from "./search-backwards.ts";
-import { type LoggedRestore, StateHistory } from "./state-history.ts";
-import { keysThatDiffer } from "../../actors/partition/index.ts";
+import { type Logged, type LoggedEnd, type LoggedRestore, StateHistory } from "./state-history.ts";
+import { type Actor, keysThatDiffer } from "../../actors/partition/index.ts";
 import type { Past } from "../rebuild/past.ts";
 import { JobPacer } from "../views/pace.ts";
 
@@ -77,7 +77,7 @@ export async function* stateChanges(
   const found: { change: StateChange; offset: ChangeOffset }[] = [];
   let [frame, ordinal] = [0, 0];
   const { position } = await past.ports.bounds(address);
-  const logged: (StateChange | LoggedRestore)[] = [];
+  const logged: Logged[] = [];
   const begin = (): StateHistory =>
     new StateHistory(address, prefix, position, (each) => {
       if (each.frame >= after.frame) logged.push(each);
@@ -91,7 +91,7 @@ export async function* stateChanges(
   for await (const scanned of storedFrames(past, [range], [wholeLog(range)], skipped)) {
     history.add(scanned);
     for (const each of logged.splice(0)) {
-      const changes = "position" in each ? await restoredState(past, address, each) : [each];
+      const changes = await changesOf(past, address, each);
       for (const change of changes.filter(({ key }) => key.startsWith(prefix))) {
         ordinal = change.frame === frame ? ordinal + 1 : 0;
         frame = change.frame;
@@ -105,21 +105,51 @@ export async function* stateChanges(
   yield { items, next: found.length > pageSize ? found[pageSize - 1]?.offset : undefined };
 }
 
+async function changesOf(past: Past, address: string, logged: Logged): Promise<StateChange[]> {
+  if ("keys" in logged) return endedState(past, address, logged);
+  return "position" in logged ? restoredState(past, address, logged) : [logged];
+}
+
+/** Returns undefined if the position is older than the retained history. */
+async function actorBefore(
+  past: Past,
+  address: string,
+  position: number,
+): Promise<Actor | undefined> {
+  const before = await past
+    .open(address, { kind: "position", position })
+    .catch(ignoring("HISTORY_UNAVAILABLE"));
+  await before?.close();
+  return before?.actor;
+}
+
+/** Returns the deletions at the end of an actor. An idle actor has set its keys long before the log begins, so it is rebuilt. */
+async function endedState(
+  past: Past,
+  address: string,
+  { position, keys, hasAllKeys, ...logged }: LoggedEnd,
+): Promise<StateChange[]> {
+  const actor = hasAllKeys ? undefined : await actorBefore(past, address, position);
+  const all = actor ? Array.from(actor.state.keys(), keyText) : keys;
+  return all.map((key) => ({ key, value: undefined, messageId: "", performative: "", ...logged }));
+}
+
+function keyText(storedKey: string): string {
+  return Buffer.from(storedKey, "latin1").toString();
+}
+
 /** Returns the keys that a rollback to a restore point changed. Empty if the rollback is older than the retained history. */
 async function restoredState(
   past: Past,
   address: string,
   { position, ...logged }: LoggedRestore,
 ): Promise<StateChange[]> {
-  const before = await past
-    .open(address, { kind: "position", position })
-    .catch(ignoring("HISTORY_UNAVAILABLE"));
+  const before = await actorBefore(past, address, position);
   if (before === undefined) return [];
-  await before.close();
-  const { state, restorePoint } = before.existing();
+  const { state, restorePoint } = before;
   const restored = restorePoint!.saved.state;
   return keysThatDiffer(state, restored).map((storedKey) => {
-    const [key, value] = [Buffer.from(storedKey, "latin1").toString(), restored.get(storedKey)];
+    const [key, value] = [keyText(storedKey), restored.get(storedKey)];
     const cause = { messageId: "", sender: "restore", performative: "" };
     return { key, value: value && Uint8Array.from(value), ...logged, ...cause };
   });

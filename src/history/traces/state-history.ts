@@ -36,7 +36,17 @@ export interface LoggedRestore {
   readonly frame: number;
 }
 
-type Listener = (change: StateChange | LoggedRestore) => void;
+/** The end of an actor, which is reported as the deletion of its keys. */
+export interface LoggedEnd extends LoggedRestore {
+  readonly sender: "expire" | "destroy";
+  readonly keys: readonly string[];
+  /** False if the actor may have had more keys than the scanned frames have set. */
+  readonly hasAllKeys: boolean;
+}
+
+export type Logged = StateChange | LoggedRestore | LoggedEnd;
+
+type Listener = (change: Logged) => void;
 
 export class StateHistory {
   private readonly address: Buffer;
@@ -45,8 +55,9 @@ export class StateHistory {
   private readonly onChange: Listener;
   /** Messages to the actor that are not handled yet, keyed by their position in the log. */
   private readonly messages = new Map<number, Cause>();
-  /** The keys whose newest reported change has set a value. The end of the actor is reported as their deletion. */
+  /** The keys whose newest reported change has set a value. */
   private readonly keys = new Set<string>();
+  private hasAllKeys = false;
   private readonly replacements = new ReplacementParts();
   private header: FrameHeader | undefined;
 
@@ -83,10 +94,15 @@ export class StateHistory {
         position < this.from
       )
         return;
-      if (control.kind === "restore") this.onChange({ position, atMs, frame });
-      if (control.kind !== "expire" && control.kind !== "destroy") return;
-      const cause = { messageId: "", sender: control.kind, performative: "" };
-      for (const key of this.keys) this.changed({ key, value: undefined, atMs, frame, ...cause });
+      if (control.kind === "restore") {
+        this.onChange({ position, atMs, frame });
+        this.hasAllKeys = false;
+      } else if (control.kind === "expire" || control.kind === "destroy") {
+        const { keys, hasAllKeys } = this;
+        this.onChange({ position, atMs, frame, sender: control.kind, keys: [...keys], hasAllKeys });
+        keys.clear();
+        this.hasAllKeys = true;
+      }
     },
     upgrade: (fields, address, frame, entry, from, to) => {
       if (fields.isReplacement !== true || address !== this.address.toString()) return;
