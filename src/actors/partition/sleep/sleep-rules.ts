@@ -45,6 +45,8 @@ export function maySleep(host: PartitionProcessor, actor: Actor, intervalMs: num
   const { agent, address } = actor;
   if (!isStored(actor) || (actor.restorePoint && !isStored(actor.restorePoint.saved))) return false;
   if (agent.isEphemeral || agent.keepsAwake || actor.isEnding || isOccupied(actor)) return false;
+  // Each retry of the waiting message would wake the actor again.
+  if (host.streamed.waitsFor(actor.address)) return false;
   // These are listed or changed without a message to the actor.
   if (actor.restartsTotal > 0 || state.socketKeys.has(actor) || hasScheduledRun(actor))
     return false;

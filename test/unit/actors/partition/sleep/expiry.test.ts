@@ -196,26 +196,25 @@ test.for<[string, GrowthRefusals, number]>([
   },
 );
 
-test.for(PLACES)(
-  "an actor that is %s does not expire while a send from NATS waits for it",
-  ([, place]) => {
-    const driver = shard("limits: {mailboxBytesMax: 2048, messageBytesMax: 2048}");
-    const storedNow = (id: string) => ({ id, storedS: Math.floor(driver.nowMs / 1000) });
-    const large = `put key ${"x".repeat(1200)}`;
-    driver.ask(ANNA, "count 5");
-    driver.ask(BEN, `wait 1 ${3 * DAY_MS}`);
-    driver.submit(BEN, large);
-    driver.stream(1, ANNA, large, storedNow("first"));
-    driver.settle();
-    pass(driver, DAY_MS / 2);
-    place(driver);
-    pass(driver, DAY_MS);
-    driver.stream(2, BEN, large, storedNow("second"));
-    for (const ms of [0, MINUTE_MS, MINUTE_MS]) pass(driver, ms);
-    expect(driver.streamSettled).toEqual([]);
-    expect(driver.ask(ANNA, "count 0")?.text).toBe("5");
-  },
-);
+test("an actor neither sleeps nor expires while a send from NATS waits for it", () => {
+  const driver = shard("limits: {mailboxBytesMax: 2048, messageBytesMax: 2048}");
+  const storedNow = (id: string) => ({ id, storedS: Math.floor(driver.nowMs / 1000) });
+  const large = `put key ${"x".repeat(1200)}`;
+  driver.ask(ANNA, "count 5");
+  driver.ask(BEN, `wait 1 ${3 * DAY_MS}`);
+  driver.submit(BEN, large);
+  driver.stream(1, ANNA, large, storedNow("first"));
+  driver.settle();
+  pass(driver, DAY_MS / 2);
+  driver.onStep = () => expect(driver.state.actorByAddress(ANNA)).toBeDefined();
+  driver.unload();
+  checkpointNow(driver);
+  pass(driver, DAY_MS);
+  driver.stream(2, BEN, large, storedNow("second"));
+  for (const ms of [0, MINUTE_MS, MINUTE_MS]) pass(driver, ms);
+  expect(driver.streamSettled).toEqual([]);
+  expect(driver.ask(ANNA, "count 0")?.text).toBe("5");
+});
 
 test("waiting sends to new actors delay expiry, because unread sends may be behind them", () => {
   const driver = shard();
