@@ -297,7 +297,7 @@ export interface Storage {
    */
   space(): Promise<StorageSpace>;
   /** Frees the space that the engine keeps for reuse, if it keeps any. The kernel calls it every second while space is scarce. */
-  readonly freeReusable?: (() => Promise<void>) | undefined;
+  freeReusable?(): Promise<void>;
   /**
    * Returns the names of the servers whose copy of the data is missing or incomplete. Empty if the engine keeps no copies.
    * Rejects with STORAGE_UNAVAILABLE if the servers don't answer or have no majority.

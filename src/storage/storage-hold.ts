@@ -68,7 +68,7 @@ export class StorageHold {
       },
       bytesFree: () => inner.bytesFree(),
       space: () => inner.space(),
-      freeReusable: inner.freeReusable,
+      freeReusable: async () => inner.freeReusable?.(),
       incompleteCopies: () => inner.incompleteCopies(),
       close: () => inner.close(),
     };

@@ -2,9 +2,11 @@
 import { randomBytes } from "node:crypto";
 import { jetstream } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
-import { afterAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { MIB } from "../../src/base/quantities/units.ts";
 import type { NodeStatus } from "../../src/gen/caxton/v1/node.ts";
+import { probeWithoutDestroy } from "../agents/modules.ts";
+import { AgentKernel } from "../support/agent-kernel.ts";
 import { type ServerOptions, type ServerProcess, startServerProcess } from "../support/server.ts";
 import { fixtureModule, manifest, refusal, Wire, type WireError } from "../support/wire.ts";
 import { startNats, startNode } from "./nats/node-process.ts";
@@ -149,12 +151,32 @@ test("loses no answered message when a full disk stalls the checkpoints", async 
     .toMatchObject({ storage_scarce: 1 });
   // The log's segment is allocated already, so the log still has space.
   const keys = Array.from({ length: 10 }, (_, i) => `key${i}`);
-  for (const key of keys) expect(await ask(first, ONE, `put ${key} ${key}`)).toBe("ok");
+  const put = async (key: string) => expect(await ask(first, ONE, `put ${key} ${key}`)).toBe("ok");
+  for (const key of keys.slice(0, 5)) await put(key);
+  // The next checkpoint is too large for the space that an earlier one may still free.
+  expect(await ask(first, ONE, LARGE)).toBe("ok");
+  await expect
+    .poll(() => JSON.stringify(first.server.log()), SOON)
+    .toContain("delayed a checkpoint");
+  for (const key of keys.slice(5)) await put(key);
   await first.server.kill("SIGKILL");
 
   disk.empty();
   const node = await start({ directory, via });
   for (const key of keys) expect(await ask(node, ONE, `get ${key}`)).toBe(key);
+});
+
+test("frees the reusable files in a shortage, and marks its refusals for the topics", async () => {
+  const node = await AgentKernel.start();
+  onTestFinished(() => node.stop());
+  await node.deploy("probe", fixtureModule("probe"));
+  const freed = vi.spyOn(node.storage, "freeReusable");
+  vi.spyOn(node.storage, "space").mockResolvedValue({ bytes: 0, bytesFree: 1, boundBy: "disk" });
+  await expect.poll(() => freed.mock.calls.length, SOON).toBeGreaterThan(0);
+  const send = () => node.kernel.messages.send({ receiver: ONE, content: Buffer.from("self") });
+  await expect
+    .poll(() => send().catch((error: unknown) => error), SOON)
+    .toMatchObject({ code: "STORAGE_FULL", isGrowthRefusal: true });
 });
 
 test("refuses growth near the limit of the NATS account, and lets stored sends wait", async () => {
@@ -191,9 +213,9 @@ test("refuses new actors when memory is nearly full, until actors are deleted", 
   const node = await start({
     sets: [`limits.memoryBytesMax=${bytesMax}`, "storage.sizeBytesMax=1Gi", "cluster.versionMax=7"],
   });
-  await deployProbe(node);
+  const module = await probeWithoutDestroy();
+  for (const name of ["probe", "large"]) await node.wire.deploy(manifest(name), module);
   await ask(node, ONE, "put small abc");
-  await deployProbe(node, "large");
   let actors = 0;
   const create = (): Promise<string> =>
     node.wire.askText(`default/large/${actors++}`, LARGE).catch(String);
