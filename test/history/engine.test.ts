@@ -203,7 +203,8 @@ test("the state history shows an expiry, although the keys were set before the l
   const partition = partitionOf(hashAddressText(ADDRESS), 4);
   const first = (await own.storage.log.lastSequence(partition)) + 1;
   await own.deploy("counter", source(1), { expireAfterIdleMs: 1000 });
-  const ends = async (stored = storedSource(own.storage)) => {
+  const ends = async () => {
+    const stored = storedSource(own.storage);
     const scan = (id: number, from: number) => stored.log.scan(id, Math.max(from, first));
     const start = { ...(await nodeIdentity(own.storage, 4)), limits: own.config.limits };
     const bounds = () => Promise.resolve(NO_BOUNDS);
@@ -214,9 +215,9 @@ test("the state history shows an expiry, although the keys were set before the l
     const range = { partition, first, last: await own.storage.log.lastSequence(partition) };
     const after = { frame: 0, ordinal: 0 };
     const request = { address: ADDRESS, prefix: "total", pageSize: 10, after, range };
-    const { value } = await stateChanges(listed, request).next();
+    const pages = await Array.fromAsync(stateChanges(listed, request));
     await Promise.all([past.close(), listed.close()]);
-    return value.items;
+    return pages[0]!.items;
   };
   await expect
     .poll(ends, { timeout: 20_000 })

@@ -11,7 +11,6 @@ import { setTimeout as wait } from "node:timers/promises";
 import { asBuffer } from "../../../base/bytes.ts";
 import { hasCode } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
-import { Throttle } from "../../../base/throttle.ts";
 import { referencesOfHistory } from "../../log/kept-starts.ts";
 import type { LogRetention } from "../../log/log-retention.ts";
 import type { KernelWatcher } from "../../contract/kernel-watcher.ts";
@@ -20,7 +19,6 @@ import type { FromWorker, PartitionRecovered } from "../../worker/from-worker.ts
 import type { ToWorker } from "../../worker/to-worker.ts";
 
 const RETRY_MS = 1000;
-const WARN_EVERY_MS = 60_000;
 
 export type BlobRequest = Extract<FromWorker, { kind: "store" | "fetch" | "trim" }>;
 type BlobAnswer = Extract<ToWorker, { kind: "stored" | "fetched" }>;
@@ -39,7 +37,8 @@ export class WorkerBlobs {
   readonly retention: LogRetention;
   /** For each partition that this node has taken over, the blob store's write position at the time of the takeover. */
   private readonly positions = new Map<number, number>();
-  private readonly warnings = new Throttle(WARN_EVERY_MS);
+  /** Whether the last write of a blob found the storage full. */
+  private isStalled = false;
   private stopped = false;
   /** SHA-256 hashes of the blobs that `removeOrphans` may delete. */
   private orphans = new Set<string>();
@@ -93,13 +92,14 @@ export class WorkerBlobs {
       try {
         const sha256 = await this.storage.blobs.put(content);
         this.orphans.delete(sha256);
+        this.isStalled = false;
         return sha256;
       } catch (error) {
         const isFull = hasCode(error, "STORAGE_FULL");
         if (!isFull || this.stopped) throw error;
       }
-      if (this.warnings.isDue(performance.now()))
-        this.log.warn({ bytes: content.length }, "delayed a checkpoint: the storage is full");
+      if (!this.isStalled) this.log.warn("delayed a checkpoint: the storage is full");
+      this.isStalled = true;
       await this.retention.release();
       await wait(RETRY_MS, undefined, { ref: false });
     }
