@@ -10,9 +10,10 @@ import { type ClientMessage, UNKNOWN_DIGEST } from "../state/client-message.ts";
 import { shortageRefusal } from "../state/growth-refusals.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import { newActorRefusal, sendRefusal } from "../state/quota-use.ts";
+import { isSocketEnd, socketEventOf } from "../state/socket-events.ts";
 import { CANCELLED_DEADLINE_MS } from "../state/unhandled-events.ts";
 import type { PartitionProcessor } from "../processor.ts";
-import { isSocketEnd, socketEventOf, socketMessageRefusal } from "./socket-admission.ts";
+import { socketMessageRefusal } from "./socket-admission.ts";
 
 export interface Refusal {
   readonly code: ErrorCode;

@@ -3,45 +3,23 @@
  * can protect agents that an earlier release has deployed.
  */
 import { supports } from "../../../base/cluster-version.ts";
-import { FLAG_CLIENT } from "../../message/envelope-codes.ts";
-import { envelopeFlags, envelopeParts, findHeader } from "../../message/envelope.ts";
+import { envelopeParts, findHeader } from "../../message/envelope.ts";
 import {
-  SOCKET_EVENT_HEADER,
   SOCKET_HEADER,
   SOCKET_HOLDER_HEADER,
   SOCKET_NUMBER_HEADER,
   SOCKET_RETRIES_FEATURE,
   SOCKET_UNLISTED_HEADER,
-  type SocketEvent,
 } from "../../message/socket-headers.ts";
 import { receiverAt } from "../mail/over-quota.ts";
 import type { Actor } from "../state/actor.ts";
 import type { PartitionState } from "../state/partition-state.ts";
+import { socketEventOf } from "../state/socket-events.ts";
 import { socketIn, socketKeyOf } from "../state/socket-keys.ts";
 
 interface SocketRefusal {
   readonly code: "SOCKET_EXPIRED";
   readonly reason: string;
-}
-
-/** Returns the kind of WebSocket event in the message, or undefined if it is not a message that a node has sent for a WebSocket. */
-export function socketEventOf(envelope: Buffer): SocketEvent | undefined {
-  if ((envelopeFlags(envelope, 0) & FLAG_CLIENT) === 0) return undefined;
-  return findHeader(envelope, 0, SOCKET_EVENT_HEADER) as SocketEvent | undefined;
-}
-
-export function isSocketEnd(event: SocketEvent | undefined): boolean {
-  return event === "close" || event === "forget";
-}
-
-/** Counts the ends of sockets at the head of the mailbox. They are no reason to create the actor again after `destroy`. */
-export function leadingSocketEnds({ inbox }: Actor): number {
-  let count = 0;
-  for (const { bytes, offset } of inbox) {
-    if (!isSocketEnd(socketEventOf(bytes.subarray(offset)))) break;
-    count++;
-  }
-  return count;
 }
 
 /** Whether this WebSocket message is a duplicate, which the client or its node has resent because an acknowledgement was lost. */

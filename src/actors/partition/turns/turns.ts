@@ -16,7 +16,7 @@ import type { FailureFields } from "../../../storage/frame-codec.ts";
 import { TURN_DONE, TURN_FAILED, TURN_LEFT_OPEN } from "./turn-batch.ts";
 import type { SendCounter, TurnBatch, TurnFailure } from "./turn-batch.ts";
 import { EFFECT_AT_KIND, EFFECT_DESTROY, effectOffsets } from "../../message/effects.ts";
-import { leadingSocketEnds } from "../intake/socket-admission.ts";
+import { leadingSocketEnds } from "../state/socket-events.ts";
 import { FLAG_CANCEL, FLAG_REPLY } from "../../message/envelope-codes.ts";
 import { shortenRequests } from "../../message/logged-requests.ts";
 import { TurnMetrics } from "../state/turn-metrics.ts";
