@@ -221,7 +221,7 @@ test("refuses new actors when memory is nearly full, until actors are deleted", 
     node.wire.askText(`default/large/${actors++}`, LARGE).catch(String);
   const grow = async (): Promise<string> =>
     (await Promise.all(Array.from({ length: 4 }, create))).join();
-  const often = { ...SOON, interval: 1 };
+  const often = { timeout: 120_000, interval: 1 };
   await expect.poll(grow, often).toMatch(/refuses new actors, because its memory is nearly full/);
   await expect
     .poll(async () => (await grow(), metricsOf(node)), often)
@@ -231,4 +231,4 @@ test("refuses new actors when memory is nearly full, until actors are deleted", 
   const { agents } = node.wire;
   await node.wire.call(agents.deleteAgent.bind(agents), { namespace: "default", name: "large" });
   await expect.poll(() => ask(node, "default/probe/new", "put more a"), SOON).toBe("ok");
-});
+}, 240_000);

@@ -110,7 +110,7 @@ const limitsSchema = z
       .optional()
       .meta({
         description:
-          "Memory of the whole process. Near this limit idle actors are unloaded, and while the use stays at 95 % or more clients can't create actors; at the limit new messages are rejected with MEMORY_FULL.",
+          "Memory of the whole process. Near this limit idle actors are unloaded, and while the use keeps reaching 95 % clients can't create actors; at the limit new messages are rejected with MEMORY_FULL.",
         defaultText: "three quarters of the memory of the machine or its control group",
       }),
     awakeActorBytesMax: z.int().min(0).max(Number.MAX_SAFE_INTEGER).optional().meta({

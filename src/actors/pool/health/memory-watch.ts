@@ -8,8 +8,8 @@
  *     ample ── 90 % ──> scarce ── 100 % ──> full
  *     ample <── 85 % ── scarce <── 95 % ─── full
  *
- * While memory is scarce, workers unload idle actors. If it stays scarce, the node warns. If it stays at 95 % or more, it is nearly full
- * until it falls below 90 %, and growth-guard.ts refuses new actors. While memory is full, the node refuses all new messages.
+ * While memory is scarce, workers unload idle actors. If it stays scarce, the node warns. If it also keeps reaching 95 %, it is nearly full
+ * until it is ample, and growth-guard.ts refuses new actors. While memory is full, the node refuses all new messages.
  * Both refusals also end after some time below the share at which they began, because memory may never fall further.
  */
 import type { Logger } from "../../../base/log/log.ts";
@@ -59,9 +59,9 @@ export class MemoryWatch {
   private sinceAmple = 0;
   /** Time since memory use was last at the limit or above it. */
   private sinceLimit = Infinity;
-  /** Times for which memory use has been at or above `NEARLY_FULL`, and below it. One of them is 0. */
+  /** Total time at `NEARLY_FULL` or above in the present shortage, and the time since the last such sample. */
   private highMs = 0;
-  private lowMs = 0;
+  private sinceHigh = Infinity;
   private usedBytes = 0;
   /** Bytes of the buffers that this thread dropped since the last garbage collection. */
   private droppedBytes = 0;
@@ -98,11 +98,11 @@ export class MemoryWatch {
     const usedBytes = this.ports.usedBytes();
     const before = this.state;
     this.usedBytes = usedBytes;
-    this.checkNearlyFull(usedBytes / bytesMax);
     this.sinceLimit = usedBytes >= bytesMax ? 0 : this.sinceLimit + CHECK_MS;
     const isRelieved = before === "full" && this.sinceLimit > RELIEVED_MS;
     this.state = nextState(isRelieved ? "scarce" : before, usedBytes / bytesMax);
     this.sinceAmple = this.state === "ample" ? 0 : this.sinceAmple + CHECK_MS;
+    this.checkNearlyFull(usedBytes / bytesMax);
     if ((this.state === "full") !== (before === "full")) {
       if (this.isFull) log.warn({ usedBytes, bytesMax }, "memory is full: refusing new messages");
       else log.info({ usedBytes, bytesMax }, "memory has space again");
@@ -121,14 +121,14 @@ export class MemoryWatch {
     }
   }
 
+  /** Adds up the high samples, because garbage collections make the use swing by a tenth. */
   private checkNearlyFull(share: number): void {
-    this.highMs = share >= NEARLY_FULL ? this.highMs + CHECK_MS : 0;
-    this.lowMs = share >= NEARLY_FULL ? 0 : this.lowMs + CHECK_MS;
-    const changes = this.isNearlyFull
-      ? share < SCARCE_FROM || this.lowMs > STABLE_MS
-      : this.highMs > RELIEVED_MS;
-    if (!changes) return;
-    this.isNearlyFull = !this.isNearlyFull;
+    this.sinceHigh = share >= NEARLY_FULL ? 0 : this.sinceHigh + CHECK_MS;
+    if (this.state === "ample" || this.sinceHigh > STABLE_MS) this.highMs = 0;
+    else if (this.sinceHigh === 0) this.highMs += CHECK_MS;
+    const isNearlyFull = this.highMs > RELIEF_MS && this.sinceAmple > RELIEVED_MS;
+    if (isNearlyFull === this.isNearlyFull) return;
+    this.isNearlyFull = isNearlyFull;
     this.ports.changed();
   }
 }

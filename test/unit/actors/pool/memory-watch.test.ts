@@ -82,12 +82,13 @@ test("takes messages again when memory stays just below the limit", () => {
 
 test("memory is nearly full only if unloading does not help, and until it is no longer scarce", () => {
   const watch = watched();
-  for (let i = 0; i < 100; i++) watch.use(i % 10 === 0 ? 940 : 990);
+  for (let i = 0; i < 100; i++) watch.use(i % 10 === 0 ? 800 : 990);
+  watch.use(800);
+  for (let i = 0; i < 100; i++) watch.use(i === 50 ? 990 : 920);
   expect(watch.changes).toEqual([]);
-  for (let i = 0; i < 30; i++) watch.use(950);
-  for (let i = 0; i < 300; i++) watch.use(i % 50 === 0 ? 950 : 910);
+  for (let i = 0; i < 300; i++) watch.use(i % 5 === 0 ? 950 : 870);
   expect(watch.changes).toEqual([true]);
-  watch.use(890);
+  watch.use(840);
   expect(watch.changes).toEqual([true, false]);
 });
 
