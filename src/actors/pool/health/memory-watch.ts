@@ -8,9 +8,9 @@
  *     ample ── 90 % ──> scarce ── 100 % ──> full
  *     ample <── 85 % ── scarce <── 95 % ─── full
  *
- * While memory is scarce, workers unload idle actors. If it stays scarce, the node warns. From 95 % on it is nearly full, and
- * growth-guard.ts refuses new actors. While memory is full, the node refuses all new messages. That also ends after some time below 100 %,
- * because memory may never fall to 95 %.
+ * While memory is scarce, workers unload idle actors. If it stays scarce, the node warns. If it also keeps reaching 95 %, it is nearly full
+ * until it is ample, and growth-guard.ts refuses new actors. While memory is full, the node refuses all new messages.
+ * Both refusals also end after some time below the share at which they began, because memory may never fall further.
  */
 import type { Logger } from "../../../base/log/log.ts";
 import { MIB } from "../../../base/quantities/units.ts";
@@ -29,6 +29,8 @@ const RELIEVED_MS = 3 * RELIEF_MS;
 const SCARCE_FROM = 0.9;
 const SCARCE_TO = 0.85;
 const NEARLY_FULL = 0.95;
+/** Time below `NEARLY_FULL` after which new actors are accepted although memory is still scarce. */
+const STABLE_MS = 30_000;
 /** A garbage collection is forced when the buffers dropped since the last one exceed this share of `bytesMax`, unless memory use is low (see below). */
 const GARBAGE_SHARE = 0.06;
 /** While memory use is below this share of `bytesMax`, no collection is forced, because V8's own collections can partly run on other threads. */
@@ -50,12 +52,16 @@ export interface MemoryPorts {
 }
 
 export class MemoryWatch {
+  isNearlyFull = false;
   private readonly ports: MemoryPorts;
   private state: State = "ample";
   private sinceRelief = Infinity;
   private sinceAmple = 0;
   /** Time since memory use was last at the limit or above it. */
   private sinceLimit = Infinity;
+  /** Total time at `NEARLY_FULL` or above in the present shortage, and the time since the last such sample. */
+  private highMs = 0;
+  private sinceHigh = Infinity;
   private usedBytes = 0;
   /** Bytes of the buffers that this thread dropped since the last garbage collection. */
   private droppedBytes = 0;
@@ -66,10 +72,6 @@ export class MemoryWatch {
 
   get isFull(): boolean {
     return this.state === "full";
-  }
-
-  get isNearlyFull(): boolean {
-    return this.usedBytes >= this.ports.bytesMax * NEARLY_FULL;
   }
 
   /** Set while memory is full, or is still scarce although idle actors were unloaded. */
@@ -95,13 +97,12 @@ export class MemoryWatch {
     if (this.sinceRelief === 0) this.ports.trim();
     const usedBytes = this.ports.usedBytes();
     const before = this.state;
-    const wasNearlyFull = this.isNearlyFull;
     this.usedBytes = usedBytes;
-    if (this.isNearlyFull !== wasNearlyFull) this.ports.changed();
     this.sinceLimit = usedBytes >= bytesMax ? 0 : this.sinceLimit + CHECK_MS;
     const isRelieved = before === "full" && this.sinceLimit > RELIEVED_MS;
     this.state = nextState(isRelieved ? "scarce" : before, usedBytes / bytesMax);
     this.sinceAmple = this.state === "ample" ? 0 : this.sinceAmple + CHECK_MS;
+    this.checkNearlyFull(usedBytes / bytesMax);
     if ((this.state === "full") !== (before === "full")) {
       if (this.isFull) log.warn({ usedBytes, bytesMax }, "memory is full: refusing new messages");
       else log.info({ usedBytes, bytesMax }, "memory has space again");
@@ -118,6 +119,17 @@ export class MemoryWatch {
       this.droppedBytes = 0;
       this.ports.collectGarbage();
     }
+  }
+
+  /** Adds up the high samples, because garbage collections make the use swing by a tenth. */
+  private checkNearlyFull(share: number): void {
+    this.sinceHigh = share >= NEARLY_FULL ? 0 : this.sinceHigh + CHECK_MS;
+    if (this.state === "ample" || this.sinceHigh > STABLE_MS) this.highMs = 0;
+    else if (this.sinceHigh === 0) this.highMs += CHECK_MS;
+    const isNearlyFull = this.highMs > RELIEF_MS && this.sinceAmple > RELIEVED_MS;
+    if (isNearlyFull === this.isNearlyFull) return;
+    this.isNearlyFull = isNearlyFull;
+    this.ports.changed();
   }
 }
 

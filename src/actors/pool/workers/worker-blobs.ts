@@ -37,6 +37,8 @@ export class WorkerBlobs {
   readonly retention: LogRetention;
   /** For each partition that this node has taken over, the blob store's write position at the time of the takeover. */
   private readonly positions = new Map<number, number>();
+  /** Whether the last write of a blob found the storage full. */
+  private isStalled = false;
   private stopped = false;
   /** SHA-256 hashes of the blobs that `removeOrphans` may delete. */
   private orphans = new Set<string>();
@@ -90,11 +92,14 @@ export class WorkerBlobs {
       try {
         const sha256 = await this.storage.blobs.put(content);
         this.orphans.delete(sha256);
+        this.isStalled = false;
         return sha256;
       } catch (error) {
         const isFull = hasCode(error, "STORAGE_FULL");
         if (!isFull || this.stopped) throw error;
       }
+      if (!this.isStalled) this.log.warn("delayed a checkpoint: the storage is full");
+      this.isStalled = true;
       await this.retention.release();
       await wait(RETRY_MS, undefined, { ref: false });
     }

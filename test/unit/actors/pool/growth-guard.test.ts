@@ -10,13 +10,19 @@ class Scene {
   readonly space = { bytes: 0, bytesFree: Infinity, boundBy: "disk" as const };
   readonly memory = { isFull: false, isNearlyFull: false, warning: undefined };
   historyBytes = 0;
+  reusableBytes = 0;
+  refusesChanges = false;
   refusals: GrowthRefusals = {};
   readonly guard = new GrowthGuard({
     config: loadConfig({}),
     log: pino({ enabled: false }),
-    storage: { space: async () => this.space },
+    storage: {
+      space: async () => ({ ...this.space, bytesFree: this.space.bytesFree - this.reusableBytes }),
+      freeReusable: async () => void (this.reusableBytes = 0),
+    },
     memory: this.memory,
     historyBytes: () => this.historyBytes,
+    refusesChanges: () => this.refusesChanges,
     announce: (refusals) => (this.refusals = refusals),
   });
 
@@ -59,6 +65,13 @@ test("refuses nothing for the sake of the history", async () => {
   expect(await scene.statesAt(40, 20)).toEqual(["warns", "no sends"]);
 });
 
+test("frees the files that wait for reuse, but only when space is scarce", async () => {
+  const scene = new Scene();
+  scene.reusableBytes = 256 * MIB;
+  const states = ["fine", "fine", "no sends", "fine"];
+  expect(await scene.statesAt(1000, 1000, 300, 300)).toEqual(states);
+});
+
 test("leaves the refusals to the failing writes when no space is free", async () => {
   expect(await new Scene().statesAt(1, 0, 1)).toEqual(["no sends", "warns", "no sends"]);
 });
@@ -72,4 +85,18 @@ test("refuses only new actors while memory is nearly full", () => {
   scene.memory.isNearlyFull = false;
   scene.guard.update();
   expect(scene.refusals).toEqual({});
+});
+
+test("notifies the partitions while the node refuses all messages", () => {
+  const scene = new Scene();
+  const announced = [
+    [true, false],
+    [false, false],
+    [false, true],
+  ].map(([isMemoryFull, isStorageFull]) => {
+    [scene.memory.isFull, scene.refusesChanges] = [isMemoryFull!, isStorageFull!];
+    scene.guard.update();
+    return scene.refusals;
+  });
+  expect(announced).toEqual([{ refusesAll: true }, {}, { refusesAll: true }]);
 });

@@ -80,11 +80,21 @@ test("takes messages again when memory stays just below the limit", () => {
   expect([states[0], states.at(-1)]).toEqual([true, false]);
 });
 
-test("reports when memory begins and ceases to be nearly full", () => {
+test("memory is nearly full only if unloading does not help, and until it is no longer scarce", () => {
   const watch = watched();
-  for (const bytes of [800, 940, 940]) watch.use(bytes);
+  for (let i = 0; i < 100; i++) watch.use(i % 10 === 0 ? 800 : 990);
+  watch.use(800);
+  for (let i = 0; i < 100; i++) watch.use(i === 50 ? 990 : 920);
   expect(watch.changes).toEqual([]);
-  for (const bytes of [950, 1000, 960, 940]) watch.use(bytes);
+  for (let i = 0; i < 300; i++) watch.use(i % 5 === 0 ? 950 : 870);
+  expect(watch.changes).toEqual([true]);
+  watch.use(840);
+  expect(watch.changes).toEqual([true, false]);
+});
+
+test("memory that stays just below 95 % ceases to be nearly full", () => {
+  const watch = watched();
+  for (let i = 0; i < 300; i++) watch.use(i < 30 ? 950 : 940);
   expect(watch.changes).toEqual([true, false]);
 });
 
