@@ -13,6 +13,7 @@
  *
  * May use compile, actors and storage.
  */
+export { EXCERPT_MAGIC } from "./excerpts/excerpt-format.ts";
 export { Inspector, type InspectorStart } from "./inspector/inspector.ts";
 export { HISTORY_JOBS, type JobName, type Jobs } from "./inspector/jobs.ts";
 export { remoteSource, type ServedSource } from "./inspector/remote-source.ts";

@@ -30,7 +30,8 @@ export async function onMessage(message: any, ctx: any) {
   if (verb === "add") items.push(rest);
   if (verb === "add") ctx.state.put("last", rest);
   if (verb === "emit") ctx.emit("news", rest);
-  if (verb === "later") setTimeout(() => items.push("fired"), Number(rest));
+  if (verb === "tick") setInterval(() => items.push("tick"), 500);
+  if (verb === "ticked") return String(items.splice(0).length > 0);
   if (verb === "fail" && items.at(-1) !== "mended") throw new Error("broken");
   if (verb === "fail") items.push("retried");
   if (verb === "wait") items.push((await ctx.ask(rest, "add asked", { timeoutMs: 3_600_000 })).text);
@@ -171,11 +172,8 @@ test("open work goes on: timers, asks, long requests, and messages in flight in 
   await old.client.send("default/list/caller", `call ${url}`);
   await until(() => lengths.length > 0);
   for (const key of KEYS) await old.client.send(`default/list/${key}`, "wait default/list/caller");
-  // The timers of a suspended agent don't run, however long the test takes.
   await old.deploy({}, "timed");
-  for (const key of KEYS) await old.client.send(`default/timed/${key}`, "later 3000");
-  for (const key of KEYS) await old.client.ask(`default/timed/${key}`, "list");
-  await old.caxton("agent", "suspend", "timed");
+  await Promise.all(KEYS.map((key) => old.client.ask(`default/timed/${key}`, "tick")));
   await old.client.send("default/list/source", "flood");
   for (;;) {
     await until(async () => (await old.ask("to0", "count")) !== "0");
@@ -193,9 +191,10 @@ test("open work goes on: timers, asks, long requests, and messages in flight in 
   for (let i = 0; i < 8; i++) await expect.poll(() => node.ask(`to${i}`, "count"), POLL).toBe(sent);
   for (const list of await node.askAll()) expect(list).toMatch(/^answered(,asked)+$/);
   expect(new Set(lengths)).toEqual(new Set([5000]));
-  await node.caxton("agent", "resume", "timed");
-  const fired = async (key: string) => (await node.client.ask(`default/timed/${key}`, "list")).text;
-  await expect.poll(() => Promise.all(KEYS.map(fired)), POLL).toEqual(all("fired"));
+  const ticked = async (key: string) =>
+    (await node.client.ask(`default/timed/${key}`, "ticked")).text;
+  await Promise.all(KEYS.map(ticked));
+  await Promise.all(KEYS.map((key) => expect.poll(() => ticked(key), POLL).toBe("true")));
 });
 
 test.for(["embedded", "jetstream"])(
@@ -293,11 +292,12 @@ test("with NATS, waiting sends and running nodes refuse it, and events keep thei
   await expect.poll(() => node.askAll(), POLL).toEqual(all("waited"));
   const jsm = await jetstreamManager(connection);
   await jsm.streams.update("CAXTON_default_EVENTS", { subjects: ["elsewhere"] });
-  for (let i = 0; i < 10; i++) await node.askAll(`emit ${i}`);
+  for (let i = 0; i < 10; i++) await node.askAll(`emit ${i} ${"x".repeat(4000)}`);
   // Waits in the mailbox, and emits as soon as the actor's new partition is open.
   await node.caxton("agent", "suspend", "list");
   for (const key of KEYS) await node.client.send(`default/list/${key}`, "emit 10");
   await node.stop("SIGKILL");
+  expect((await repartition(2, 256)).output).toContain("too little space");
   expect((await repartition(2, 32)).code).toBe(0);
 
   node = await start(32);

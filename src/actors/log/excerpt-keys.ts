@@ -10,10 +10,10 @@ import { CaxtonError } from "../../base/errors.ts";
 import type { Storage } from "../../storage/index.ts";
 import { readProgress } from "./erasure-progress.ts";
 
-const MAGIC = Buffer.from("CXK1");
+export const ENCRYPTED_MAGIC = Buffer.from("CXK1");
 const CIPHER = "aes-256-gcm";
 const KEY_BYTES = 32;
-const HASH_END = MAGIC.length + 32;
+const HASH_END = ENCRYPTED_MAGIC.length + 32;
 const NONCE_BYTES = 12;
 const NONCE_END = HASH_END + NONCE_BYTES;
 const TAG_BYTES = 16;
@@ -46,7 +46,7 @@ export async function protect(
   if (stage.kind === "expire" && stateFrameNo >= stage.starts[partition]!) return content;
   const nonce = randomBytes(NONCE_BYTES);
   const cipher = createCipheriv(CIPHER, await readKey(storage.blobs, key), nonce);
-  const head = [MAGIC, Buffer.from(key!, "hex"), nonce];
+  const head = [ENCRYPTED_MAGIC, Buffer.from(key!, "hex"), nonce];
   return Buffer.concat([...head, cipher.update(content), cipher.final(), cipher.getAuthTag()]);
 }
 
@@ -57,8 +57,8 @@ export async function readProtected(
 ): Promise<Buffer | undefined> {
   const stored = await blobs.get(sha256);
   const blob = stored && asBuffer(stored);
-  if (blob?.subarray(0, MAGIC.length).equals(MAGIC) !== true) return blob;
-  const key = await readKey(blobs, blob.toString("hex", MAGIC.length, HASH_END));
+  if (blob?.subarray(0, ENCRYPTED_MAGIC.length).equals(ENCRYPTED_MAGIC) !== true) return blob;
+  const key = await readKey(blobs, blob.toString("hex", ENCRYPTED_MAGIC.length, HASH_END));
   const decipher = createDecipheriv(CIPHER, key, blob.subarray(HASH_END, NONCE_END));
   decipher.setAuthTag(blob.subarray(-TAG_BYTES));
   return Buffer.concat([decipher.update(blob.subarray(NONCE_END, -TAG_BYTES)), decipher.final()]);

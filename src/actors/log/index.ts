@@ -13,7 +13,7 @@ export {
   readProgress,
   type Stage,
 } from "./erasure-progress.ts";
-export { readProtected, storeRoundKey } from "./excerpt-keys.ts";
+export { ENCRYPTED_MAGIC, readProtected, storeRoundKey } from "./excerpt-keys.ts";
 export {
   type Excerpt,
   type ExcerptPart,

@@ -90,3 +90,5 @@ export {
   type TurnFailure,
 } from "./turns/turn-batch.ts";
 export { dropSleepers, releaseActor } from "./state/sleepers.ts";
+export { PACK_MAGIC } from "./state/image-packs.ts";
+export { PART_MAGIC } from "./state/index/index-part.ts";

@@ -75,7 +75,7 @@ function partitionsFor({ nodes, partitions }: ServerFacts, count: number): Recom
     workers > forBalance
       ? `The load needs ${workers} cores, and a partition uses only one.`
       : `${count} nodes need ${PARTITIONS_PER_NODE} partitions each to share the load evenly.`;
-  const reason = `${why} Stop all nodes, and run 'caxton storage repartition --partitions ${value}' first.`;
+  const reason = `${why} Stop all nodes, and run 'caxton storage repartition --partitions ${value}' first, which deletes the history.`;
   return [{ key: "partitions.count", value, current: partitions, reason }];
 }
 

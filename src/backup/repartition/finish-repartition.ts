@@ -16,7 +16,7 @@ import {
 import { BinaryReader, BinaryWriter } from "../../actors/message/index.ts";
 import { checkpointAsOf, wrongPartitionCount } from "../../actors/log/index.ts";
 
-export const FRAMES_MAGIC = "CXH1";
+export const FRAMES_MAGIC = 0x31485843; // "CXH1"
 
 type FaultPoint = (name: string) => void;
 
@@ -51,7 +51,7 @@ export function base64Of(value: Uint8Array | undefined): string | undefined {
 
 export function storedFrames(frames: readonly Buffer[]): Buffer {
   const writer = new BinaryWriter();
-  writer.raw(Buffer.from(FRAMES_MAGIC));
+  writer.u32(FRAMES_MAGIC);
   writer.list(frames, (frame) => writer.block(frame));
   return writer.finish();
 }
@@ -106,7 +106,7 @@ async function appendFrames(
     }
     if (last >= lastFrameNo) continue;
     if (last === 0) await log.setFirstSequence(partition, firstFrameNo);
-    const reader = new BinaryReader(await blobOf(storage, frames), FRAMES_MAGIC.length);
+    const reader = new BinaryReader(await blobOf(storage, frames), 4);
     for (const [i, frame] of reader.list(() => reader.block()).entries())
       if (firstFrameNo + i > last) await window.add(partition, firstFrameNo + i, frame);
     faultPoint?.("repartition.appending");

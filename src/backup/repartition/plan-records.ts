@@ -36,7 +36,6 @@ interface RecordsRequest {
   readonly eventConsumer: string | undefined;
   /** The last frame of each old partition. */
   readonly ends: readonly number[];
-  readonly heirs: readonly PlannedHeir[];
 }
 
 /** The new values by key. Undefined deletes the record. */
@@ -46,14 +45,29 @@ type Wanted = Map<string, unknown>;
 export async function recordsAfterSplit(
   stores: Stores,
   request: RecordsRequest,
-): Promise<{ records: RecordPlan[]; floors: number[] }> {
+): Promise<{ wanted: Wanted; floors: number[] }> {
   const wanted: Wanted = new Map();
   const { value: table } = await new JsonRecord<object>(PLACEMENT_RECORD).read(stores);
   // The leader chooses new owners. The table stays, because it has the cluster version.
   const unowned = Array.from({ length: request.partitions }, () => ({ standbys: [] }));
   if (table !== undefined) wanted.set(PLACEMENT_RECORD, { ...table, partitions: unowned });
   for (const { key } of await stores.records.list(HISTORY_PREFIX)) wanted.set(key, undefined);
-  for (const { partition, checkpoint } of request.heirs) {
+  const floors = await planCursors(stores, request, wanted);
+  // An unfinished round has frame numbers of the old partitions. Without `dataId`, it begins again.
+  const { dataId: _, ...progress } = await readProgress(stores);
+  if (progress.stage.kind !== "done") wanted.set(PROGRESS_KEY, progress);
+  await planTimeline(stores, request, wanted);
+  wanted.set(NODE_RECORD, { ...request.identity, partitions: request.partitions });
+  return { wanted, floors };
+}
+
+/** Adds the heirs' histories, which begin at their checkpoints, and the records' present values. */
+export async function recordPlans(
+  stores: Stores,
+  wanted: Wanted,
+  heirs: readonly PlannedHeir[],
+): Promise<RecordPlan[]> {
+  for (const { partition, checkpoint } of heirs) {
     const { blobs: _, ...start } = checkpoint;
     const history: HistoryRecord = {
       starts: [{ ...start, isWhole: true, logBytes: 0 }],
@@ -61,18 +75,12 @@ export async function recordsAfterSplit(
     };
     wanted.set(historyKeyOf(partition), history);
   }
-  const floors = await planCursors(stores, request, wanted);
-  // An unfinished round has frame numbers of the old partitions. Without `dataId`, it begins again.
-  const { dataId: _, ...progress } = await readProgress(stores);
-  if (progress.stage.kind !== "done") wanted.set(PROGRESS_KEY, progress);
-  await planTimeline(stores, request, wanted);
-  wanted.set(NODE_RECORD, { ...request.identity, partitions: request.partitions });
   const records: RecordPlan[] = [];
   for (const [key, value] of wanted) {
     const before = base64Of((await stores.records.get(key))?.value);
     records.push({ key, before, after: value === undefined ? value : base64Of(encodeJson(value)) });
   }
-  return { records, floors };
+  return records;
 }
 
 /** Undelivered events stay in the old frames, where they keep their ids. The other heirs publish nothing until these are delivered. */

@@ -10,8 +10,21 @@ import { systemScheduler } from "../../base/scheduler.ts";
 import { readFrameHeader } from "../../storage/frame-codec.ts";
 import { LOSS_ACCEPTED_RECORD, type NodeIdentity, type Stores } from "../../storage/index.ts";
 import type { StreamPosition } from "../../actors/contract/index.ts";
-import { checkpointAsOf, frameAt, missingNumbers, TombstoneStore } from "../../actors/log/index.ts";
-import { Inspector, storedSource, type Survey, type SurveyRequest } from "../../history/index.ts";
+import {
+  checkpointAsOf,
+  ENCRYPTED_MAGIC,
+  frameAt,
+  missingNumbers,
+  TombstoneStore,
+} from "../../actors/log/index.ts";
+import {
+  EXCERPT_MAGIC,
+  Inspector,
+  storedSource,
+  type Survey,
+  type SurveyRequest,
+} from "../../history/index.ts";
+import { CHECKPOINT_MAGIC, PACK_MAGIC, PART_MAGIC } from "../../actors/partition/index.ts";
 import { undefinedIfDamaged } from "../restore/partition-ends.ts";
 import {
   FRAMES_MAGIC,
@@ -19,7 +32,7 @@ import {
   type RepartitionPlan,
   storedFrames,
 } from "./finish-repartition.ts";
-import { type PlannedHeir, recordsAfterSplit } from "./plan-records.ts";
+import { type PlannedHeir, recordPlans, recordsAfterSplit } from "./plan-records.ts";
 
 export interface RepartitionRequest {
   readonly identity: NodeIdentity;
@@ -54,7 +67,14 @@ const NO_SPACE: Finding = {
   hint: "Raise it, or run the server until it has published them.",
 };
 /** The first bytes of checkpoints, packs, parts of indexes, excerpts, and the frames of an earlier attempt. Code has none of them. */
-const PARTITION_MAGICS = new Set(["CKP1", "CXP1", "CXI1", "CXE1", "CXK1", FRAMES_MAGIC]);
+const PARTITION_MAGICS = new Set([
+  CHECKPOINT_MAGIC,
+  PACK_MAGIC,
+  PART_MAGIC,
+  EXCERPT_MAGIC,
+  ENCRYPTED_MAGIC.readUInt32LE(0),
+  FRAMES_MAGIC,
+]);
 
 /** Rejects with REPARTITION_REFUSED if something would not survive. */
 export async function planRepartition(
@@ -99,25 +119,29 @@ class Planner {
     const surveys: Surveyed[] = [];
     for (let partition = 0; partition < identity.partitions; partition++)
       surveys.push(await this.#survey(partition));
-    refuse([...(await this.#obstacles(surveys)), ...surveys.flatMap((each) => each.obstacles)]);
+    const ends = surveys.map(({ lastFrameNo }) => lastFrameNo);
+    const wish = { identity, partitions, eventConsumer, ends };
+    const { wanted, floors } = await recordsAfterSplit(this.#stores, wish);
+    const hasUndelivered = floors.some((floor, i) => floor <= ends[i]!);
+    refuse([
+      ...(hasUndelivered && !this.#fitsSmallerLogs() ? [NO_SPACE] : []),
+      ...(await this.#obstacles(surveys)),
+      ...surveys.flatMap((each) => each.obstacles),
+    ]);
     const old = new Set(await this.#stores.blobs.list());
     const obstacles: Finding[] = [];
     for (const survey of surveys)
       for await (const each of this.#split(survey, surveys)) obstacles.push(each);
-    const ends = surveys.map(({ lastFrameNo }) => lastFrameNo);
+    if (obstacles.length > 0) await this.#deleteAdded(old);
+    refuse(obstacles);
     const heirs = this.#heirs;
-    const wish = { identity, partitions, eventConsumer, ends, heirs };
-    const { records, floors } = await recordsAfterSplit(this.#stores, wish);
-    if (floors.some((floor, i) => floor <= ends[i]!) && !this.#fitsSmallerLogs())
-      obstacles.push(NO_SPACE);
+    const records = await recordPlans(this.#stores, wanted, heirs);
     const kept = new Set(
       heirs.flatMap(({ frames, checkpoint }) => [
         frames,
         ...checkpoint.blobs.map(([sha256]) => sha256),
       ]),
     );
-    if (obstacles.length > 0) await this.#deleteAdded(old);
-    refuse(obstacles);
     const garbage = await partitionBlobs(this.#stores, [...old.difference(kept)]);
     const planned = heirs.map(({ checkpoint: _, ...heir }) => heir);
     return { plan: { heirs: planned, records, floors, garbage }, ends, ...this.#totals };
@@ -212,8 +236,8 @@ class Planner {
 async function partitionBlobs({ blobs }: Stores, hashes: readonly string[]): Promise<string[]> {
   const found: string[] = [];
   for (const sha256 of hashes) {
-    const start = await blobs.readRange(sha256, 0, FRAMES_MAGIC.length).catch(undefinedIfDamaged);
-    if (start !== undefined && PARTITION_MAGICS.has(asBuffer(start).toString("latin1")))
+    const start = await blobs.readRange(sha256, 0, 4).catch(undefinedIfDamaged);
+    if (start !== undefined && PARTITION_MAGICS.has(asBuffer(start).readUInt32LE(0)))
       found.push(sha256);
   }
   return found;

@@ -165,7 +165,8 @@ function moveOwners(partitions: Partition[], nodes: Node[], movesMax: number): n
  */
 function successorOf(partition: Partition, nodes: Node[]): Node | undefined {
   return least(nodes, (node) => {
-    const unready = node === partition.nextOwner ? 2 : partition.standbys.includes(node) ? 4 : 6;
+    const isLoading = node.isTarget && partition.standbys.includes(node);
+    const unready = node === partition.nextOwner ? 2 : isLoading ? 4 : 6;
     const readiness = isReady(node, partition) ? 0 : unready;
     const rank = readiness + (node.isTarget ? 0 : 1);
     return rank * ABOVE_ANY_LOAD + node.owned + tieBreak(node, partition);

@@ -4,7 +4,7 @@ import { zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { CaxtonError } from "../../base/errors.ts";
 import { BinaryReader, BinaryWriter } from "../../actors/message/index.ts";
 
-const MAGIC = 0x31455843; // "CXE1"
+export const EXCERPT_MAGIC = 0x31455843; // "CXE1"
 /** Blobs are named by their hash. Without random bytes, two owners of a partition could write the same blob, and one could delete the other's. */
 const NONCE_BYTES = 16;
 
@@ -114,7 +114,7 @@ export class ExcerptWriter {
 export function chunkOf(items: Buffer): Buffer {
   if (items.length === 0) return Buffer.alloc(0);
   const writer = new BinaryWriter();
-  writer.u32(MAGIC);
+  writer.u32(EXCERPT_MAGIC);
   writer.raw(randomBytes(NONCE_BYTES));
   writer.block(zstdCompressSync(items));
   return writer.finish();
@@ -123,7 +123,7 @@ export function chunkOf(items: Buffer): Buffer {
 export function itemsIn(blob: Buffer): Buffer[] {
   const items: Buffer[] = [];
   for (const reader = new BinaryReader(blob); reader.offset < blob.length;) {
-    if (reader.u32() !== MAGIC) throw unknownFormat();
+    if (reader.u32() !== EXCERPT_MAGIC) throw unknownFormat();
     reader.skip(NONCE_BYTES);
     items.push(zstdDecompressSync(reader.block()));
   }

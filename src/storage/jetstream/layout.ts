@@ -78,7 +78,9 @@ export async function growLayout(
   // Frees the space for the new logs. If an old log is too large, this fails while the streams still open with the old number.
   for (const wanted of all) {
     const info = await api.streamInfoIfAny(wanted.name);
-    if (info !== undefined) await resize(api, info, wanted, options);
+    const fix =
+      "Raise storage.sizeBytesMax, or run 'caxton storage repartition' again with the old partitions.count, which trims the logs.";
+    if (info !== undefined) await resize(api, info, wanted, options, fix);
   }
   for (const wanted of all) {
     const info = await api.streamInfoIfAny(wanted.name);
@@ -264,14 +266,13 @@ async function resize(
   info: StreamInfo,
   wanted: StreamConfig,
   options: LayoutOptions,
+  fix = "Raise storage.sizeBytesMax.",
 ): Promise<void> {
   const { config, state } = info;
   if (config.max_bytes === wanted.max_bytes) return;
   // JetStream would delete the oldest messages.
   if (wanted.max_bytes !== UNLIMITED && wanted.max_bytes < state.bytes) {
-    const text =
-      `Stream ${config.name} holds ${state.bytes} bytes, but storage.sizeBytesMax leaves it ${wanted.max_bytes}. ` +
-      "Raise storage.sizeBytesMax.";
+    const text = `Stream ${config.name} holds ${state.bytes} bytes, but storage.sizeBytesMax leaves it ${wanted.max_bytes}. ${fix}`;
     throw new CaxtonError("STORAGE_FULL", text);
   }
   try {

@@ -11,7 +11,7 @@ import { BinaryWriter } from "../../message/binary.ts";
 import { ImageCompressor, type PackRange } from "./image-compression.ts";
 import { writeOwners } from "./pack-owners.ts";
 
-const PACK_MAGIC = 0x31505843; // "CXP1"
+export const PACK_MAGIC = 0x31505843; // "CXP1"
 /** Size at which a pack is sealed and stored. */
 export const PACK_BYTES_MAX = 4 * 1024 * 1024;
 /**
