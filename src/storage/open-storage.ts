@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import type { NatsConnection } from "@nats-io/transport-node";
 import { apiPrefixOf } from "../base/config/config-nats.ts";
 import type { Config } from "../base/config/config-schema.ts";
+import { blobCacheBytesMax } from "../base/config/memory-shares.ts";
 import { CaxtonError, ensureError, invalidConfig } from "../base/errors.ts";
 import type { Logger } from "../base/log/log.ts";
 import { hideFromGit } from "./embedded/data-directory.ts";
@@ -20,7 +21,10 @@ import { type Repeat, withRetries } from "./retrying-storage.ts";
 import { REPLICATED_LONG_MS, StorageAvailability } from "./storage-availability.ts";
 
 export interface StorageOptions {
-  readonly config: Pick<Config, "node" | "storage" | "partitions" | "cluster" | "insecure">;
+  readonly config: Pick<
+    Config,
+    "node" | "storage" | "partitions" | "cluster" | "insecure" | "limits"
+  >;
   readonly log: Logger;
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Called once, when a failure has stopped all writes of the engine. */
@@ -159,7 +163,7 @@ async function openParts(
   options: StorageOptions,
   opened: Close[],
 ): Promise<Omit<OpenedStorage, "close">> {
-  const { storage: settings, partitions } = options.config;
+  const { storage: settings, partitions, limits } = options.config;
   const { sizeBytesMax, nats } = settings;
   const availability = new StorageAvailability(nats.replicas > 1 ? REPLICATED_LONG_MS : undefined);
   const servers = await connect(options, opened, availability);
@@ -177,6 +181,7 @@ async function openParts(
       durability: nats.durability,
       isDurabilityVerified: nats.managed,
       sizeBytesMax,
+      blobCacheBytesMax: blobCacheBytesMax(limits.memoryBytesMax),
       onFailed: options.onFailed,
       ...(space !== undefined && { space }),
     }),

@@ -245,7 +245,8 @@ export interface Blobs {
   get(sha256: string): Promise<Uint8Array | undefined>;
   /**
    * Reads `length` bytes from `offset` on, without checking the hash: the caller has a checksum of its own. Returns
-   * undefined if the blob does not exist, is shorter or can't be read.
+   * undefined if the blob does not exist, is shorter or can't be read. After another node has deleted the blob, a cache may answer
+   * for a few seconds. A `length` of 0 tests whether the blob exists, and uses no cache.
    */
   readRange(sha256: string, offset: number, length: number): Promise<Uint8Array | undefined>;
   /** Returns the hashes of all blobs. */

@@ -36,7 +36,7 @@ export async function loadStarts(
   const isThere = async ({ stateFrameNo, sha256, logFloor }: KeptStart): Promise<boolean> => {
     if (newest === undefined || logFloor < oldest.sequence) return false;
     if (stateFrameNo >= newest.stateFrameNo) return sha256 === newest.sha256;
-    return sha256 === undefined || (await storage.blobs.readRange(sha256, 0, 1)) !== undefined;
+    return sha256 === undefined || (await storage.blobs.readRange(sha256, 0, 0)) !== undefined;
   };
   const listed = record?.starts ?? [];
   const found = await Promise.all(listed.map(isThere));
@@ -89,7 +89,7 @@ function fromOldestFrame(
 }
 
 async function missingOf({ blobs }: Stored, hashes: readonly string[]): Promise<Set<string>> {
-  const found = await Promise.all(hashes.map((sha256) => blobs.readRange(sha256, 0, 1)));
+  const found = await Promise.all(hashes.map((sha256) => blobs.readRange(sha256, 0, 0)));
   return new Set(hashes.filter((_, i) => found[i] === undefined));
 }
 

@@ -19,10 +19,12 @@ const LIVE_ACTORS_SHARE = 0.5;
 const AWAKE_ACTORS_SHARE = 0.2;
 const REPLAY_SHARE = 0.1;
 const INDEX_CACHE_SHARE = 0.04;
+const BLOB_CACHE_SHARE = 0.04;
 const BUFFER_SHARE = 0.08;
 
 const REPLAY_BYTES = 128 * MIB;
 const INDEX_CACHE_BYTES = 256 * MIB;
+const BLOB_CACHE_BYTES = 128 * MIB;
 const RECEIVING_BYTES = 64 * MIB;
 const INFLIGHT_BYTES = 64 * MIB;
 const PARTITION_BYTES = 32 * MIB;
@@ -78,6 +80,11 @@ export function replayBytesMax(memoryBytesMax: number, workers: number): number 
 export function indexCacheBytesMax(memoryBytesMax: number, workers: number): number {
   const share = (freeBytes(memoryBytesMax, workers) * INDEX_CACHE_SHARE) / workers;
   return Math.floor(Math.min(INDEX_CACHE_BYTES, share));
+}
+
+/** Returns how many bytes the JetStream engine may use to cache the chunks of blobs. */
+export function blobCacheBytesMax(memoryBytesMax: number): number {
+  return Math.floor(Math.min(BLOB_CACHE_BYTES, freeBytes(memoryBytesMax, 1) * BLOB_CACHE_SHARE));
 }
 
 function freeBytes(memoryBytesMax: number, workers: number): number {

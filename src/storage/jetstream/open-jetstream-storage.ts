@@ -76,6 +76,8 @@ export interface JetStreamStorageOptions {
   readonly space?: DiskSpace;
   /** Age at which the chunks of an unfinished blob are deleted, counted from the newest chunk. Default: 10 minutes. */
   readonly abandonedMs?: number;
+  /** Memory for the messages of blobs that were read in the last seconds. Default: 0. */
+  readonly blobCacheBytesMax?: number;
   /** Gets the lasting failures of background work. */
   readonly log?: TaskLog;
   /** Called once, when a failure has stopped all writes. */
@@ -91,6 +93,8 @@ const LEADER_LAG_MS_MAX = 30_000;
 const OPEN_MS_MAX = 25_000;
 const LISTING_MS_MAX = 500;
 const RETRY_MS = 200;
+/** Longest time for which an idle node keeps messages of blobs in memory, or a node reads a blob that another has deleted. */
+const BLOB_CACHE_MS = 5000;
 
 export async function openJetStreamStorage(options: JetStreamStorageOptions): Promise<Storage> {
   const { connection, partitions, replicas, sizeBytesMax: bytesMax } = options;
@@ -105,8 +109,8 @@ export async function openJetStreamStorage(options: JetStreamStorageOptions): Pr
     const frameBytesMax = frameBytesMaxOf(maxPayloadOf(connection));
     const api = new JetStreamApi(link);
     const leaderLagMsMax = options.leaderLagMsMax ?? LEADER_LAG_MS_MAX;
-    const { abandonedMs } = options;
-    const sizes = { frameBytesMax, leaderLagMsMax, abandonedMs };
+    const { abandonedMs, blobCacheBytesMax: cacheBytesMax } = options;
+    const sizes = { frameBytesMax, leaderLagMsMax, abandonedMs, cacheBytesMax };
     const tasks = new Tasks(options.log ?? pino({ enabled: false }));
     const engine = { api, subjects, gate, layout, tasks, ...sizes };
     return await openInTime(engine, {
@@ -122,6 +126,7 @@ export async function openJetStreamStorage(options: JetStreamStorageOptions): Pr
 interface EngineOptions extends LogOptions {
   readonly tasks: Tasks;
   readonly abandonedMs: number | undefined;
+  readonly cacheBytesMax: number | undefined;
 }
 
 /** Opens the engine. Retries for a limited time while servers join and elect leaders for the streams. */
@@ -139,7 +144,7 @@ async function openInTime(engine: EngineOptions, durability: Durability): Promis
 }
 
 async function openEngine(engine: EngineOptions, durability: Durability): Promise<Storage> {
-  const { api, subjects, gate, layout, frameBytesMax, tasks } = engine;
+  const { api, subjects, gate, layout, frameBytesMax, tasks, cacheBytesMax } = engine;
   const created = await setUpLayout(api, layout);
   const logs = subjects.logStreams(layout.partitions).map(({ stream }) => stream);
   const streams = [...logs, subjects.blobStream, subjects.recordStream];
@@ -153,7 +158,8 @@ async function openEngine(engine: EngineOptions, durability: Durability): Promis
     ? startAddingReplicas(api, subjects.cluster, replicas, tasks)
     : undefined;
   const records = new JetStreamRecords({ api, subjects, gate, valueBytesMax: frameBytesMax });
-  const blobs = new JetStreamBlobs({ api, subjects, gate, lastSequenceAtOpen });
+  const blobs = new JetStreamBlobs({ api, subjects, gate, lastSequenceAtOpen, cacheBytesMax });
+  tasks.every("dropping cached blobs", BLOB_CACHE_MS, () => blobs.dropCache());
   const stopSweep = startSweep(api, subjects, tasks, engine.abandonedMs);
   // Checks that the servers still have all acknowledged frames. An append would detect a loss. But a partition without appends can lose its
   // newest frames too, after other partitions have already processed the messages from these frames.

@@ -462,6 +462,7 @@ function blobsContract(current: () => Storage, reopen: () => Promise<Storage>): 
     );
     await again.delete(sha256);
     expect(await again.readRange(sha256, 0, 1)).toBeUndefined();
+    expect(await again.readRange(sha256, 0, 0)).toBeUndefined();
   });
 
   test("parts of many blobs can be read at once, while some of them go", async () => {

@@ -8,6 +8,8 @@
  * 4. A put always writes all messages of the blob again. A delete only removes messages that this node wrote, or that
  *    existed at the position that the caller names. So the previous owner of a partition can't delete a blob that the
  *    new owner has stored since.
+ * 5. NATS returns only whole messages, so `readRange` caches them. A deletion by this node takes effect at once, and a deletion by
+ *    another node at the next `dropCache`. `get` and a `readRange` of no bytes always ask the servers.
  */
 import { LruCache } from "../../../base/collections/lru-cache.ts";
 import { CaxtonError } from "../../../base/errors.ts";
@@ -51,7 +53,8 @@ const CHUNK_BYTES = 256 * 1024;
 /** Maximum size of a blob without chunks. Larger blobs have chunks, so that heads are small and fast to read. */
 const SMALL_BYTES_MAX = 64 * 1024;
 const CHUNKS_AT_ONCE = 8;
-const CACHED_HEADS_MAX = 4096;
+/** Estimated memory of a cached message, without its body. */
+const CACHED_MESSAGE_BYTES = 1024;
 
 export interface BlobStoreOptions {
   readonly api: JetStreamApi;
@@ -59,7 +62,12 @@ export interface BlobStoreOptions {
   readonly gate: WriteGate;
   /** Stream sequence of the newest message at the time when the storage was opened. */
   readonly lastSequenceAtOpen: number;
+  /** Memory for the messages that `readRange` has read. Default: 0. */
+  readonly cacheBytesMax?: number | undefined;
 }
+
+/** Reads the message of the blob stream on a subject. */
+type MessageReader = (subject: string) => Promise<StoredMessage | undefined>;
 
 export class JetStreamBlobs implements Blobs {
   readonly #api: JetStreamApi;
@@ -68,10 +76,11 @@ export class JetStreamBlobs implements Blobs {
   readonly #lastSequenceAtOpen: number;
   /** Stream sequences of the heads that this node wrote, by hash. */
   readonly #headSequences = new Map<string, number>();
-  /** Cached heads of large blobs. */
-  readonly #cachedHeads = new LruCache<string, BlobHead>(CACHED_HEADS_MAX);
+  /** Heads and chunks by subject. */
+  readonly #cache: LruCache<string, Promise<StoredMessage | undefined>>;
 
-  constructor({ api, subjects, gate, lastSequenceAtOpen }: BlobStoreOptions) {
+  constructor({ api, subjects, gate, lastSequenceAtOpen, cacheBytesMax = 0 }: BlobStoreOptions) {
+    this.#cache = new LruCache(cacheBytesMax);
     this.#lastSequenceAtOpen = lastSequenceAtOpen;
     this.#api = api;
     this.#subjects = subjects;
@@ -83,9 +92,9 @@ export class JetStreamBlobs implements Blobs {
   }
 
   async get(sha256: string): Promise<Uint8Array | undefined> {
-    const head = await this.#head(sha256);
+    const head = await this.#readHead(sha256);
     if (head === undefined) return undefined;
-    const content = await this.#range(sha256, head, 0, head.bytes);
+    const content = await this.#range(sha256, head, 0, head.bytes, this.#read);
     if (content === undefined && (await this.#readHead(sha256)) === undefined) return undefined;
     if (content !== undefined && hashOf(content) === sha256) return content;
     const what = content === undefined ? "lacks a chunk" : "does not match its hash";
@@ -93,9 +102,16 @@ export class JetStreamBlobs implements Blobs {
   }
 
   async readRange(sha256: string, offset: number, length: number): Promise<Uint8Array | undefined> {
-    const head = await this.#head(sha256);
+    const read = length === 0 ? this.#read : this.#readCached;
+    const head = await this.#readHead(sha256, read);
     if (head === undefined || offset < 0 || offset + length > head.bytes) return undefined;
-    return this.#range(sha256, head, offset, length);
+    return this.#range(sha256, head, offset, length, read);
+  }
+
+  /** Drops the cached messages of one blob. Called every few seconds without a hash, to drop all. */
+  dropCache(sha256 = ""): void {
+    for (const subject of this.#cache.keys())
+      if (subject.includes(sha256)) this.#cache.delete(subject);
   }
 
   async list(): Promise<string[]> {
@@ -110,13 +126,13 @@ export class JetStreamBlobs implements Blobs {
 
   async delete(sha256: string, position = this.#lastSequenceAtOpen): Promise<void> {
     checkHash(sha256);
-    this.#cachedHeads.delete(sha256);
+    this.dropCache(sha256);
     const { blobStream, wholeBlob } = this.#subjects;
     const written = this.#headSequences.get(sha256);
     const upTo = Math.max(written ?? 0, position);
     await this.#api.purgeUpTo(blobStream, wholeBlob(sha256), upTo);
     if (this.#headSequences.get(sha256) === written) this.#headSequences.delete(sha256);
-    this.#cachedHeads.delete(sha256);
+    this.dropCache(sha256);
   }
 
   /** Resolves when the writes in flight have ended. */
@@ -155,15 +171,17 @@ export class JetStreamBlobs implements Blobs {
     { bytes, chunkBytes, content }: BlobHead,
     offset: number,
     length: number,
+    read: MessageReader,
   ): Promise<Uint8Array | undefined> {
-    if (content !== undefined) return content.slice(offset, offset + length);
+    // Copies the bytes, because the caller may change them or transfer them to another thread.
+    if (content !== undefined) return new Uint8Array(content.subarray(offset, offset + length));
     const range = new Uint8Array(length);
     const end = Math.ceil((offset + length) / chunkBytes);
     let next = Math.floor(offset / chunkBytes);
     const copyNext = async (): Promise<boolean> => {
       for (let chunk = next++; chunk < end; chunk = next++) {
         const at = chunk * chunkBytes;
-        const part = await this.#chunk(sha256, chunk);
+        const part = (await read(this.#subjects.blobChunk(sha256, chunk)))?.body;
         if (part?.length !== Math.min(chunkBytes, bytes - at)) return false;
         const from = Math.max(offset, at);
         const to = Math.min(offset + length, at + part.length);
@@ -175,22 +193,23 @@ export class JetStreamBlobs implements Blobs {
     return copied.includes(false) ? undefined : range;
   }
 
-  async #chunk(sha256: string, chunk: number): Promise<Uint8Array | undefined> {
-    const last_by_subj = this.#subjects.blobChunk(sha256, chunk);
-    return (await this.#api.message(this.#subjects.blobStream, { last_by_subj }))?.body;
-  }
+  readonly #read: MessageReader = (last_by_subj) =>
+    this.#api.message(this.#subjects.blobStream, { last_by_subj });
 
-  async #head(sha256: string): Promise<BlobHead | undefined> {
-    const cached = this.#cachedHeads.get(sha256);
-    const head = cached ?? (await this.#readHead(sha256));
-    if (head === undefined || head.content !== undefined) return head;
-    return this.#cachedHeads.set(sha256, head);
-  }
+  readonly #readCached: MessageReader = async (subject) => {
+    const message = await this.#cache.load(subject, () => this.#read(subject), memoryOf);
+    // A missing message may be stored at any moment.
+    if (message === undefined) this.#cache.delete(subject);
+    return message;
+  };
 
-  async #readHead(sha256: string): Promise<BlobHead | undefined> {
+  async #readHead(sha256: string, read = this.#read): Promise<BlobHead | undefined> {
     checkHash(sha256);
-    const last_by_subj = this.#subjects.blobHead(sha256);
-    const message = await this.#api.message(this.#subjects.blobStream, { last_by_subj });
+    const message = await read(this.#subjects.blobHead(sha256));
     return message === undefined ? undefined : readHead(message);
   }
+}
+
+function memoryOf(message: StoredMessage | undefined): number {
+  return CACHED_MESSAGE_BYTES + (message?.body.length ?? 0);
 }

@@ -4,10 +4,12 @@
  */
 import { jetstreamManager } from "@nats-io/jetstream";
 import type { NatsConnection } from "@nats-io/transport-node";
-import { expect, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { CaxtonError } from "../../../../src/base/errors.ts";
 import { JetStreamApi } from "../../../../src/storage/jetstream/client/jetstream-api.ts";
 import { PartitionIndex } from "../../../../src/storage/jetstream/log/partition-index.ts";
+import type { Blobs } from "../../../../src/storage/port.ts";
+import { frameOf } from "../frames.ts";
 import { connectTo, newCluster, openJetStream, serverForFile } from "./support.ts";
 
 const { server, connection } = await serverForFile();
@@ -170,3 +172,66 @@ test.each([true, false])(
     expect(newest).toBe(isTrimmed ? "acked" : "STORAGE_CORRUPT");
   },
 );
+
+describe.each([
+  { size: "small", bytes: 60_000, messages: 1 },
+  { size: "large", bytes: 600_000, messages: 4 },
+])("ranges of a $size blob", ({ size, bytes, messages }) => {
+  const content = frameOf(size, bytes);
+  const offsets = Array.from({ length: 100 }, (_, i) => (i * bytes) / 100);
+
+  async function stored(blobCacheBytesMax = 2 ** 20) {
+    // The test decides when the cache is dropped.
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+    onTestFinished(() => void vi.useRealTimers());
+    const cluster = newCluster();
+    // Stores the blob before the start, whose search for abandoned chunks would otherwise read them.
+    const writer = await openJetStream(connection, { cluster });
+    const sha256 = await writer.blobs.put(content);
+    await writer.close();
+    const { blobs } = await openJetStream(connection, { cluster, blobCacheBytesMax });
+    return { cluster, blobs, sha256 };
+  }
+
+  /** Reads all ranges at once, and returns the number of messages that this has loaded. */
+  async function readAll(blobs: Blobs, sha256: string): Promise<number> {
+    const loads = vi.spyOn(JetStreamApi.prototype, "message");
+    const ranges = await Promise.all(offsets.map((at) => blobs.readRange(sha256, at, 10)));
+    expect(ranges).toEqual(offsets.map((at) => new Uint8Array(content.subarray(at, at + 10))));
+    // The caller may change the bytes.
+    for (const range of ranges) range!.fill(0);
+    const count = loads.mock.calls.filter(([stream]) => stream.endsWith("BLOBS")).length;
+    loads.mockRestore();
+    return count;
+  }
+
+  test("load each message once", async () => {
+    const { blobs, sha256 } = await stored();
+    expect([await readAll(blobs, sha256), await readAll(blobs, sha256)]).toEqual([messages, 0]);
+  });
+
+  test("are not kept beyond the size of the cache", async () => {
+    const { blobs, sha256 } = await stored(bytes / 2);
+    await readAll(blobs, sha256);
+    expect(await readAll(blobs, sha256)).toBeGreaterThan(0);
+  });
+
+  test("are gone when the blob is deleted, and back when it is stored again", async () => {
+    const { blobs, sha256 } = await stored();
+    await readAll(blobs, sha256);
+    await blobs.delete(sha256);
+    expect(await blobs.readRange(sha256, 0, 10)).toBeUndefined();
+    await blobs.put(content);
+    expect(await readAll(blobs, sha256)).toBe(messages);
+  });
+
+  test("are gone soon after another node has deleted the blob", async () => {
+    const { cluster, blobs, sha256 } = await stored();
+    await readAll(blobs, sha256);
+    await (await openJetStream(connection, { cluster })).blobs.delete(sha256);
+    expect(await blobs.readRange(sha256, 0, 0)).toBeUndefined();
+    expect(await blobs.get(sha256)).toBeUndefined();
+    await vi.advanceTimersByTimeAsync(5000);
+    expect(await blobs.readRange(sha256, 0, 10)).toBeUndefined();
+  });
+});

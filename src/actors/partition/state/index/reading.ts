@@ -34,7 +34,7 @@ export function* readChecked<T>(
   throw new Unreadable(part);
 }
 
-/** Requests of one partition at a time. On JetStream, each one loads a whole chunk of its blob. */
+/** Requests of one partition at a time. On JetStream, each one may load a whole chunk of its blob. */
 const IN_FLIGHT_MAX = 16;
 
 /** Runs a partition's readings. Readings that need the same bytes at the same time share one request. */
