@@ -76,6 +76,19 @@ test("small packs are merged, so that a checkpoint lists few", () => {
   expectSameAsLog(driver);
 });
 
+test("a steady stream of new actors wakes no sleepers", () => {
+  const driver = sleepyShard(undefined, { awakeActorBytesMax: 2 ** 30 });
+  let awakeMax = 0;
+  driver.onStep = () => (awakeMax = Math.max(awakeMax, driver.state.actors.size));
+  for (const round of numbers(100)) {
+    const addresses = numbers(10).map((i) => at(`${round}-${i}`));
+    sendAll(driver, addresses, `put key ${"x".repeat(10_000)}`);
+    driver.checkpoint();
+  }
+  expect(driver.state.sleepers.count).toBe(1000);
+  expect(awakeMax).toBe(10);
+});
+
 test("deleting an agent frees the blobs of its sleepers", () => {
   const driver = sleepyShard(undefined, { awakeActorBytesMax: 2 ** 30 });
   sendAll(
