@@ -89,6 +89,18 @@ export const sleepers = {
   },
 } as const;
 
+export const growth = {
+  seconds: { type: "number", default: 1800, describe: "duration of the churn; 0 for none" },
+  perSecond: { type: "number", default: 200, describe: "new actors per second in the churn" },
+  expireMs: { type: "number", default: 60_000, describe: "idle time after which they expire" },
+  keepMs: { type: "number", default: 60_000, describe: "time for which their history is kept" },
+  agents: { type: "number", default: 300, describe: "agents to deploy; 0 for none" },
+  deployments: { type: "number", default: 200, describe: "versions of one agent; 0 for none" },
+  actors: { type: "number", default: 200, describe: "new actors of each agent or version" },
+  bytes: { type: "number", default: 1000, describe: "key-value state of each actor" },
+  intervalMs: sleepers.intervalMs,
+} as const;
+
 export const standbys = {
   actors: { type: "number", default: 10_000, describe: "actors that get one message" },
   bytes: {

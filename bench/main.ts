@@ -14,6 +14,7 @@ import { failover } from "./scenarios/failover.ts";
 import { failoverNats } from "./scenarios/failover-nats.ts";
 import { fanOut } from "./scenarios/fan-out.ts";
 import { consoles } from "./scenarios/console.ts";
+import { growth } from "./scenarios/growth.ts";
 import { handover } from "./scenarios/handover.ts";
 import { history } from "./scenarios/history.ts";
 import { historyCost } from "./scenarios/history-cost.ts";
@@ -137,6 +138,13 @@ const SCENARIOS = [
     "a node with many idle actors, and with few",
     flags.sleepers,
     sleepers,
+    "shared",
+  ),
+  scenario(
+    "growth",
+    "expiring actors, many agents and many deployments",
+    flags.growth,
+    growth,
     "shared",
   ),
   scenario(

@@ -18,8 +18,7 @@ export interface SleeperShape {
 }
 
 const SOURCE = join(import.meta.dirname, "../agents/sleeper/assembly/index.ts");
-const AGENT = { namespace: "default", name: "sleeper" };
-const PREFIX = "default/sleeper/user-";
+export const SPAWNER = "spawner";
 const QUERY = { performative: "query-ref" };
 const TIMERS = 10;
 const MAILBOX_BYTES_MAX = 2 ** 32;
@@ -33,8 +32,15 @@ const CONCURRENT_ASKS = 64;
 export class SleeperAgent {
   readonly #isSuspended: boolean;
   readonly #config: Readonly<Record<"stateBytes" | "mailBytes" | "timers", number>>;
+  readonly #spec: object;
+  readonly #agent: { readonly namespace: string; readonly name: string };
+  readonly #prefix: string;
 
-  constructor({ kind, bytes }: SleeperShape) {
+  /** `spec` is added to the manifest. */
+  constructor({ kind, bytes }: SleeperShape, spec: object = {}, name = "sleeper") {
+    this.#spec = spec;
+    this.#agent = { namespace: "default", name };
+    this.#prefix = `default/${name}/user-`;
     this.#isSuspended = kind === "backlog";
     this.#config = {
       stateBytes: kind === "state" ? bytes : 0,
@@ -44,13 +50,14 @@ export class SleeperAgent {
   }
 
   /** Deploys a version of the code. Resolves with the milliseconds that this took, without the compilation. */
-  async deploy(client: CaxtonClient, version: number, name = AGENT.name): Promise<number> {
+  async deploy(client: CaxtonClient, version: number, name = this.#agent.name): Promise<number> {
     const code = (await readFile(SOURCE, "utf8")).replace("VERSION = 1", `VERSION = ${version}`);
     const source = { $case: "module", value: await compiledModule(code) } as const;
     const config = Object.fromEntries(
       Object.entries(this.#config).map(([key, value]) => [key, String(value)]),
     );
-    const spec = { config, limits: { mailboxBytesMax: MAILBOX_BYTES_MAX } };
+    const limits = { mailboxBytesMax: MAILBOX_BYTES_MAX };
+    const spec = { config, limits, ...(name !== SPAWNER && this.#spec) };
     const manifest = JSON.stringify({
       apiVersion: "caxton/v1",
       kind: "Agent",
@@ -70,13 +77,13 @@ export class SleeperAgent {
   ): Promise<void> {
     const client = nodes[0]!;
     await this.deploy(client, 1);
-    await this.deploy(client, 1, "spawner");
-    if (this.#isSuspended) await client.agents.suspendAgent(AGENT);
+    await this.deploy(client, 1, SPAWNER);
+    if (this.#isSuspended) await client.agents.suspendAgent(this.#agent);
     const batch = Math.ceil(BATCH_BYTES / (ENVELOPE_BYTES + this.#config.mailBytes));
     let saidAtMs = performance.now();
     for (let from = 0; from < sleepers; from += batch) {
       const to = Math.min(sleepers, from + batch);
-      await client.ask("default/spawner", `${PREFIX} ${from} ${to}`, { performative: "propagate" });
+      await this.spawn(client, from, to);
       const due = to === sleepers ? to : to - BATCHES_IN_FLIGHT * batch;
       await countReaches(() => this.#created(nodes), due, "sleepers were created");
       if (performance.now() - saidAtMs < PROGRESS_MS) continue;
@@ -85,18 +92,24 @@ export class SleeperAgent {
     }
   }
 
+  /** Sends the first message to the sleepers from `from` to `to - 1`. The spawner must be deployed, and the sends must fit into one turn. */
+  async spawn(client: CaxtonClient, from: number, to: number): Promise<void> {
+    const content = `${this.#prefix} ${from} ${to}`;
+    await client.ask(`default/${SPAWNER}`, content, { performative: "propagate" });
+  }
+
   /** Verifies a sleeper with an ask. A suspended agent can't reply, so it only accepts the message. */
   async wake(client: CaxtonClient, sleeper: number): Promise<void> {
-    if (this.#isSuspended) await client.send(PREFIX + sleeper, "", QUERY);
+    if (this.#isSuspended) await client.send(this.#prefix + sleeper, "", QUERY);
     else await this.#expectReply(client, sleeper, 1);
   }
 
   /** Resumes the agent. Fails unless each sleeper runs this version, has handled one message, and has its value and timers. */
   async verify(client: CaxtonClient, sleepers: readonly number[], version: number): Promise<void> {
-    if (this.#isSuspended) await client.agents.resumeAgent(AGENT);
+    if (this.#isSuspended) await client.agents.resumeAgent(this.#agent);
     await eachConcurrently(sleepers.length, CONCURRENT_ASKS, async (i) => {
       await this.#expectReply(client, sleepers[i]!, version);
-      const address = PREFIX + sleepers[i]!;
+      const address = this.#prefix + sleepers[i]!;
       const { timers } = (await client.actors.getActor({ address })).actor!;
       if (timers !== this.#config.timers) throw new Error(`${address} has ${timers} timers`);
     });
@@ -104,7 +117,7 @@ export class SleeperAgent {
 
   async #expectReply(client: CaxtonClient, sleeper: number, version: number): Promise<void> {
     const expected = `1 ${this.#config.stateBytes + this.#config.mailBytes} v${version}`;
-    const { text } = await client.ask(PREFIX + sleeper, "", QUERY);
+    const { text } = await client.ask(this.#prefix + sleeper, "", QUERY);
     if (text !== expected)
       throw new Error(`sleeper ${sleeper} replied "${text}", not "${expected}"`);
   }

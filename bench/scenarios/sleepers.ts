@@ -5,7 +5,8 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
-import { type CaxtonClient, connect } from "../../sdk/client-ts/index.ts";
+import type { CaxtonClient } from "../../sdk/client-ts/index.ts";
+import { maxOf } from "../../src/base/collections/long-lists.ts";
 import { CheckpointRounds } from "../harness/checkpoint-rounds.ts";
 import { BenchCluster } from "../harness/cluster.ts";
 import { deployCounter } from "../harness/counter.ts";
@@ -13,14 +14,18 @@ import { killNode } from "../harness/kill-node.ts";
 import { inTurn } from "../harness/latency.ts";
 import { metricSums } from "../harness/metric-sums.ts";
 import { percentile } from "../harness/percentile.ts";
-import { allCores } from "../harness/pinning.ts";
-import { ownMemoryMbOf } from "../harness/process-stat.ts";
+import { ownMemoryMbOf, readBytesOf } from "../harness/process-stat.ts";
 import type { Report } from "../harness/report.ts";
-import { ServerProcess } from "../harness/server-process.ts";
+import {
+  idleMbOf,
+  readingsDuring,
+  type RunningNode,
+  withClient,
+  withNode,
+} from "../harness/running-node.ts";
 import { shuffled } from "../harness/shuffle.ts";
 import { SleeperAgent, type SleeperShape } from "../harness/sleeper-agent.ts";
 import { countReaches } from "../harness/turns.ts";
-import { Wire } from "../harness/wire.ts";
 import type { ScenarioOptions } from "./options.ts";
 
 /** bench/flags.ts describes these options. */
@@ -38,18 +43,12 @@ export interface SleepersOptions extends ScenarioOptions, SleeperShape {
 
 type Figures = Record<string, number>;
 
-interface RunningNode {
-  readonly server: ServerProcess;
-  readonly wire: Wire;
-  readonly client: CaxtonClient;
-  readonly startSeconds: number;
-  readonly startCpuSeconds: number;
-}
-
 const FEW_SHARE = 0.03;
 const IDLE_MS = 1000;
-const CALL_TIMEOUT_MS = 600_000;
-const MEMORY_READINGS = 8;
+const MEMORY_EVERY_MS = 500;
+/** A partition keeps its idle actors awake until they are worth a blob. */
+const AWAKE_PER_PARTITION_MAX = 40;
+const COUNTS = new Set(["sleepers", "sleeping_actors", "verified_sleepers"]);
 const WAKES_MAX = 1000;
 const NODES = 3;
 const NEW_VERSION = 2;
@@ -68,7 +67,7 @@ export async function sleepers(options: SleepersOptions): Promise<Omit<Report, "
     const ofFew = small[name];
     if (ofFew !== undefined) {
       figures[`few_${name}`] = ofFew;
-      ratios[name] = value / ofFew;
+      if (!COUNTS.has(name)) ratios[name] = value / ofFew;
     }
     figures[`many_${name}`] = value;
   }
@@ -114,16 +113,25 @@ class SleepersRun {
   async #fill(): Promise<Figures> {
     const { kill, say } = this.#options;
     const unload = [`snapshots.idleMs=${IDLE_MS}`];
-    await this.#withNode("filling", unload, async ({ server, wire, client }) => {
+    const filled = await this.#withNode("filling", unload, async ({ server, wire, client }) => {
       await deployCounter(wire, "small");
-      await this.#agent.fill([client], this.#sleepers, say);
+      const filling = this.#agent.fill([client], this.#sleepers, say);
+      const memoryMb = await readingsDuring(filling, MEMORY_EVERY_MS, () =>
+        ownMemoryMbOf(server.pid),
+      );
+      const readBytes = readBytesOf(server.pid);
       if (kill) await server.kill();
+      return { peakMb: maxOf(memoryMb), readBytes };
     });
     return this.#withNode("falling asleep", unload, async ({ server, wire, startSeconds }) => {
       // An actor leaves memory at a checkpoint after it is unloaded, and only a changed partition writes one.
       await wait(IDLE_MS);
       await this.#rounds.run(server, wire, 2);
-      return kill ? { start_after_kill_seconds: startSeconds } : {};
+      return {
+        filling_peak_pss_mb: filled.peakMb,
+        filling_read_bytes: filled.readBytes + readBytesOf(server.pid),
+        ...(kill && { start_after_kill_seconds: startSeconds }),
+      };
     });
   }
 
@@ -131,13 +139,14 @@ class SleepersRun {
     const { intervalMs, rounds } = this.#options;
     return this.#withNode("measuring memory and checkpoints", [], async (node) => {
       const { server, wire } = node;
-      let idleMb = Infinity;
-      for (let i = 0; i < MEMORY_READINGS; i++) {
-        await wait(intervalMs / 4);
-        idleMb = Math.min(idleMb, ownMemoryMbOf(server.pid));
-      }
+      const idleMb = await idleMbOf(server, intervalMs);
+      const sleeping = (await metricSums(server))("sleeping_actors");
+      const awakeMax = AWAKE_PER_PARTITION_MAX * (await wire.status()).partitions.length;
+      if (sleeping < this.#sleepers - awakeMax)
+        throw new Error(`only ${sleeping} of ${this.#sleepers} actors sleep`);
       const { blobBytes, logBytes, latenciesMs } = await this.#rounds.run(server, wire, rounds);
       return {
+        sleeping_actors: sleeping,
         idle_pss_mb: idleMb,
         start_seconds: node.startSeconds,
         start_cpu_seconds: node.startCpuSeconds,
@@ -200,8 +209,7 @@ class SleepersRun {
     return { verified_sleepers: chosen.length };
   }
 
-  /** Starts the node, runs `work` when all partitions are open, and stops the node cleanly. */
-  async #withNode<T>(
+  #withNode<T>(
     step: string,
     settings: readonly string[],
     work: (node: RunningNode) => Promise<T>,
@@ -210,29 +218,6 @@ class SleepersRun {
     const all = [...settings, ...settingsOf(this.#options)];
     // A cluster can't open the streams of a single node, so the node starts as a cluster of one.
     if (this.#options.takeover) all.push("cluster.enabled=true", "node.id=n1");
-    const start = performance.now();
-    const server = await ServerProcess.start(join(this.#directory, "node"), all, allCores);
-    const wire = new Wire(server.endpoint);
-    try {
-      const open = async (): Promise<number> =>
-        (await wire.cluster()).partitions.filter((partition) => partition.open).length;
-      await countReaches(open, (await wire.cluster()).partitions.length, "partitions are open");
-      const startSeconds = (performance.now() - start) / 1000;
-      const startCpuSeconds = server.cpuSeconds();
-      return await withClient(server, (client) =>
-        work({ server, wire, client, startSeconds, startCpuSeconds }),
-      );
-    } finally {
-      wire.close();
-      await server.kill("SIGTERM");
-    }
+    return withNode(join(this.#directory, "node"), all, work);
   }
-}
-
-function withClient<T>(
-  { endpoint }: ServerProcess,
-  work: (client: CaxtonClient) => Promise<T>,
-): Promise<T> {
-  const client = connect({ endpoint, timeoutMs: CALL_TIMEOUT_MS });
-  return work(client).finally(() => client.close());
 }

@@ -180,22 +180,38 @@ test("a killed server answers for every partition, then for every actor", async 
   expect(report.figures["replayed_turns"]).toBeGreaterThanOrEqual(20_000);
 });
 
-const SLEEPERS = ["sleepers", "--many", "300", "--interval-ms", "250", "--rounds", "2"];
+const SLEEPERS = ["sleepers", "--many", "1000", "--interval-ms", "250", "--rounds", "2"];
 
 test("compares many sleepers with few", async () => {
   const report = await bench(...SLEEPERS, "--few", "30", "--kind", "timers");
-  expect(report.figures).toMatchObject({ few_verified_sleepers: 30, many_verified_sleepers: 300 });
+  expect(report.figures).toMatchObject({ few_verified_sleepers: 30, many_verified_sleepers: 1000 });
   for (const name of ["idle_pss_mb", "written_bytes_per_round", "archived_bytes_per_round"]) {
     expect(report.ratios[name], name).toBeGreaterThan(0);
   }
   expectFigures(report, ["many_ask_max_ms", "many_wake_p99_ms", "many_deploy_ms"]);
+  expectFigures(report, ["many_sleeping_actors", "many_filling_peak_pss_mb"]);
+  expect(Object.keys(report.ratios).filter((name) => name.includes("sleep"))).toEqual([]);
+});
+
+test("fails if the sleepers stay awake", async () => {
+  const awake = bench(...SLEEPERS, "--few", "0", "--set", "snapshots.idleMs=3600000");
+  await expect(awake).rejects.toThrow(/only 0 of 1000 actors sleep/);
+});
+
+test("measures expiring actors, agents and deployments", async () => {
+  const churn = ["--seconds", "3", "--expire-ms", "1000", "--keep-ms", "0"];
+  const sizes = ["--agents", "2", "--deployments", "2", "--actors", "20"];
+  const report = await bench("growth", ...churn, ...sizes, "--interval-ms", "250");
+  const counts = { expired_actors: 600, verified_agents: 2, verified_deployments: 2 };
+  expect(report.figures).toMatchObject(counts);
+  expectFigures(report, ["churn_disk_bytes_quarter_4", "deployments_many_idle_pss_mb"]);
 });
 
 test("verifies the backlog of sleepers after a kill and a takeover", async () => {
   const flags = [...SLEEPERS, "--few", "0", "--kind", "backlog", "--kill", "--takeover"];
   const report = await bench(...flags, "--no-archive", "--storage", "jetstream-fast");
   expectFigures(report, ["many_start_after_kill_seconds", "many_takeover_ms"]);
-  expect(report.figures["many_verified_sleepers"]).toBe(300);
+  expect(report.figures["many_verified_sleepers"]).toBe(1000);
   await expect(bench(...flags)).rejects.toThrow(/needs --storage/);
 });
 
