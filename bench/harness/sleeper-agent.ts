@@ -51,6 +51,17 @@ export class SleeperAgent {
 
   /** Deploys a version of the code. Resolves with the milliseconds that this took, without the compilation. */
   async deploy(client: CaxtonClient, version: number, name = this.#agent.name): Promise<number> {
+    const deploy = await this.compile(version, name);
+    const start = performance.now();
+    await deploy(client);
+    return performance.now() - start;
+  }
+
+  /** Compiles a version of the code, and returns the function that deploys it. */
+  async compile(
+    version: number,
+    name = this.#agent.name,
+  ): Promise<(client: CaxtonClient) => Promise<unknown>> {
     const code = (await readFile(SOURCE, "utf8")).replace("VERSION = 1", `VERSION = ${version}`);
     const source = { $case: "module", value: await compiledModule(code) } as const;
     const config = Object.fromEntries(
@@ -64,9 +75,7 @@ export class SleeperAgent {
       metadata: { name },
       spec,
     });
-    const start = performance.now();
-    await client.deploy({ manifest, source });
-    return performance.now() - start;
+    return (client) => client.deploy({ manifest, source });
   }
 
   /** Creates the sleepers on nodes without actors, given a client of each. A second agent sends the messages, because the first may be suspended. */

@@ -94,6 +94,8 @@ async function levelsOf({ server }: RunningNode): Promise<Figures> {
   return {
     pss_mb: ownMemoryMbOf(server.pid),
     disk_bytes: sums("storage_bytes"),
+    // The log's files have a fixed minimum size, which would hide a slow growth of the rest.
+    blob_bytes: sums("storage_bytes") - sums("storage_log_bytes"),
     actors: sums("actors"),
   };
 }
@@ -113,8 +115,9 @@ async function perUnit(options: GrowthOptions, unit: "agents" | "deployments"): 
       // A process's first deployment also loads code, and is not measured.
       await agentOf(0).deploy(client, 0, SPAWNER);
       for (; next <= last; next++) {
+        const deploy = await agentOf(next).compile(next);
         const cpuSeconds = server.cpuSeconds();
-        await agentOf(next).deploy(client, next);
+        await deploy(client);
         deployCpuSeconds += server.cpuSeconds() - cpuSeconds;
         await agentOf(next).spawn(client, next * actors, (next + 1) * actors);
         await turnsAtRest(wire);
