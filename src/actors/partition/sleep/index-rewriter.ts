@@ -213,7 +213,9 @@ export class IndexRewriter {
   }
 
   #replace(runs: readonly IndexRun[]): void {
-    this.#ports.index.runs = runs.filter((run) => run.length > 0);
+    const { index } = this.#ports;
+    index.cache.forget(new Set(index.parts).difference(new Set(runs.flat())));
+    index.runs = runs.filter((run) => run.length > 0);
     this.hasChanged = true;
   }
 }

@@ -45,6 +45,13 @@ export class IndexCache {
       return entries;
     });
   }
+
+  /** Called when a rewrite has replaced these parts. Otherwise they would stay until the cache is full, however small the index is. */
+  forget(parts: Iterable<IndexPart>): void {
+    const hashes = new Set(Array.from(parts, ({ pack }) => pack.sha256));
+    for (const key of this.#cached.keys())
+      if (hashes.has(("pack" in key ? key.pack : key).sha256)) this.#cached.delete(key);
+  }
 }
 
 function bytesOf(entries: readonly IndexEntry[]): number {

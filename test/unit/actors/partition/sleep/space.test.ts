@@ -89,6 +89,20 @@ test("a steady stream of new actors wakes no sleepers", () => {
   expect(awakeMax).toBe(10);
 });
 
+test("the cache keeps nothing of index parts that a merge has replaced", () => {
+  const driver = sleepyShard();
+  const { index } = driver.state.sleepers;
+  const parts = numbers(8).flatMap((i) => {
+    driver.ask(at(i), "count 1");
+    sleep(driver);
+    return index.parts;
+  });
+  const replaced = parts.filter((part) => !index.parts.includes(part));
+  expect(replaced).not.toEqual([]);
+  // A cached footer would end the reading at once.
+  for (const part of replaced) expect(index.cache.footer(part).next().done).toBe(false);
+});
+
 test("deleting an agent frees the blobs of its sleepers", () => {
   const driver = sleepyShard(undefined, { awakeActorBytesMax: 2 ** 30 });
   sendAll(
