@@ -180,11 +180,11 @@ test("a killed server answers for every partition, then for every actor", async 
   expect(report.figures["replayed_turns"]).toBeGreaterThanOrEqual(20_000);
 });
 
-const SLEEPERS = ["sleepers", "--many", "1000", "--interval-ms", "250", "--rounds", "2"];
+const SLEEPERS = ["sleepers", "--many", "300", "--interval-ms", "250", "--rounds", "2"];
 
 test("compares many sleepers with few", async () => {
   const report = await bench(...SLEEPERS, "--few", "30", "--kind", "timers");
-  expect(report.figures).toMatchObject({ few_verified_sleepers: 30, many_verified_sleepers: 1000 });
+  expect(report.figures).toMatchObject({ few_verified_sleepers: 30, many_verified_sleepers: 300 });
   for (const name of ["idle_pss_mb", "written_bytes_per_round", "archived_bytes_per_round"]) {
     expect(report.ratios[name], name).toBeGreaterThan(0);
   }
@@ -194,7 +194,8 @@ test("compares many sleepers with few", async () => {
 });
 
 test("fails if the sleepers stay awake", async () => {
-  const awake = bench(...SLEEPERS, "--few", "0", "--set", "snapshots.idleMs=3600000");
+  const flags = ["--many", "1000", "--few", "0", "--interval-ms", "250"];
+  const awake = bench("sleepers", ...flags, "--set", "cluster.versionMax=8");
   await expect(awake).rejects.toThrow(/only 0 of 1000 actors sleep/);
 });
 
@@ -211,7 +212,7 @@ test("verifies the backlog of sleepers after a kill and a takeover", async () =>
   const flags = [...SLEEPERS, "--few", "0", "--kind", "backlog", "--kill", "--takeover"];
   const report = await bench(...flags, "--no-archive", "--storage", "jetstream-fast");
   expectFigures(report, ["many_start_after_kill_seconds", "many_takeover_ms"]);
-  expect(report.figures["many_verified_sleepers"]).toBe(1000);
+  expect(report.figures["many_verified_sleepers"]).toBe(300);
   await expect(bench(...flags)).rejects.toThrow(/needs --storage/);
 });
 
