@@ -189,6 +189,23 @@ test("compares many sleepers with few", async () => {
     expect(report.ratios[name], name).toBeGreaterThan(0);
   }
   expectFigures(report, ["many_ask_max_ms", "many_wake_p99_ms", "many_deploy_ms"]);
+  expectFigures(report, ["many_sleeping_actors", "many_filling_peak_pss_mb"]);
+  expect(Object.keys(report.ratios).filter((name) => name.includes("sleep"))).toEqual([]);
+});
+
+test("fails if the sleepers stay awake", async () => {
+  const flags = ["--many", "1000", "--few", "0", "--interval-ms", "250"];
+  const awake = bench("sleepers", ...flags, "--set", "cluster.versionMax=8");
+  await expect(awake).rejects.toThrow(/only 0 of 1000 actors sleep/);
+});
+
+test("measures expiring actors, agents and deployments", async () => {
+  const churn = ["--seconds", "3", "--expire-ms", "1000", "--keep-ms", "0"];
+  const sizes = ["--agents", "2", "--deployments", "2", "--actors", "20"];
+  const report = await bench("growth", ...churn, ...sizes, "--interval-ms", "250");
+  const counts = { expired_actors: 600, verified_agents: 2, verified_deployments: 2 };
+  expect(report.figures).toMatchObject(counts);
+  expectFigures(report, ["churn_disk_bytes_quarter_4", "deployments_many_idle_pss_mb"]);
 });
 
 test("verifies the backlog of sleepers after a kill and a takeover", async () => {

@@ -76,6 +76,33 @@ test("small packs are merged, so that a checkpoint lists few", () => {
   expectSameAsLog(driver);
 });
 
+test("a steady stream of new actors wakes no sleepers", () => {
+  const driver = sleepyShard(undefined, { awakeActorBytesMax: 2 ** 30 });
+  let awakeMax = 0;
+  driver.onStep = () => (awakeMax = Math.max(awakeMax, driver.state.actors.size));
+  for (const round of numbers(100)) {
+    const addresses = numbers(10).map((i) => at(`${round}-${i}`));
+    sendAll(driver, addresses, `put key ${"x".repeat(10_000)}`);
+    driver.checkpoint();
+  }
+  expect(driver.state.sleepers.count).toBe(1000);
+  expect(awakeMax).toBe(10);
+});
+
+test("the cache keeps nothing of index parts that a merge has replaced", () => {
+  const driver = sleepyShard();
+  const { index } = driver.state.sleepers;
+  const parts = numbers(8).flatMap((i) => {
+    driver.ask(at(i), "count 1");
+    sleep(driver);
+    return index.parts;
+  });
+  const replaced = parts.filter((part) => !index.parts.includes(part));
+  expect(replaced).not.toEqual([]);
+  // A cached footer would end the reading at once.
+  for (const part of replaced) expect(index.cache.footer(part).next().done).toBe(false);
+});
+
 test("deleting an agent frees the blobs of its sleepers", () => {
   const driver = sleepyShard(undefined, { awakeActorBytesMax: 2 ** 30 });
   sendAll(
