@@ -81,6 +81,7 @@ export const sleepers = {
   archive: { type: "boolean", default: true, describe: "also measure the archived bytes" },
   kill: { type: "boolean", default: false, describe: "kill the node after filling it" },
   takeover: { type: "boolean", default: false, describe: "also measure a takeover in a cluster" },
+  split: { type: "number", default: 0, describe: "also measure a split into this many partitions" },
   set: {
     type: "string",
     array: true,

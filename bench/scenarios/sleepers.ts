@@ -2,9 +2,11 @@
  * Compares a node with many idle actors and a node with few, each beside 100 active actors. All ratios are 1 if idle actors
  * cost nothing. Random sleepers must have their count, state and timers at the end.
  */
+import { execFile } from "node:child_process";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
+import { promisify } from "node:util";
 import type { CaxtonClient } from "../../sdk/client-ts/index.ts";
 import { maxOf } from "../../src/base/collections/long-lists.ts";
 import { CheckpointRounds } from "../harness/checkpoint-rounds.ts";
@@ -23,6 +25,7 @@ import {
   withClient,
   withNode,
 } from "../harness/running-node.ts";
+import { LAUNCHER } from "../harness/server-process.ts";
 import { shuffled } from "../harness/shuffle.ts";
 import { SleeperAgent, type SleeperShape } from "../harness/sleeper-agent.ts";
 import { countReaches } from "../harness/turns.ts";
@@ -38,6 +41,7 @@ export interface SleepersOptions extends ScenarioOptions, SleeperShape {
   readonly archive: boolean;
   readonly kill: boolean;
   readonly takeover: boolean;
+  readonly split: number;
   readonly set: readonly string[];
 }
 
@@ -59,6 +63,8 @@ export async function sleepers(options: SleepersOptions): Promise<Omit<Report, "
   if (options.takeover && options.nats.length === 0) {
     throw new Error("--takeover needs --storage jetstream or jetstream-fast");
   }
+  if (options.split > 0 && options.nats.length > 0)
+    throw new Error("--split needs --storage embedded");
   const small = few > 0 ? await new SleepersRun(options, few).measure() : {};
   const large = await new SleepersRun(options, many).measure();
   const figures: Figures = {};
@@ -95,16 +101,18 @@ class SleepersRun {
   }
 
   async measure(): Promise<Figures> {
-    const { archive, takeover } = this.#options;
+    const { archive, takeover, split } = this.#options;
+    const afterSplit = split > 0 ? [`partitions.count=${split}`] : [];
     const figures = {
       sleepers: this.#sleepers,
       ...(await this.#fill()),
       ...(await this.#restartAndRounds()),
       ...(archive && (await this.#archivedRounds())),
       ...(await this.#wakeAndDeploy()),
+      ...(split > 0 && (await this.#split(afterSplit))),
       ...(await (takeover
         ? this.#takeOver()
-        : this.#withNode("verifying", [], ({ client }) => this.#verify(client)))),
+        : this.#withNode("verifying", afterSplit, ({ client }) => this.#verify(client)))),
     };
     rmSync(this.#directory, { recursive: true });
     return figures;
@@ -182,6 +190,22 @@ class SleepersRun {
       await this.#rounds.quiet(server);
       return { wake_p99_ms: percentile(wakesMs, 0.99), deploy_ms: deployMs };
     });
+  }
+
+  async #split(settings: readonly string[]): Promise<Figures> {
+    const { split, say } = this.#options;
+    say(`${this.#sleepers} sleepers: splitting the partitions`);
+    const sets = [
+      `storage.directory=${join(this.#directory, "node")}`,
+      ...settingsOf(this.#options),
+    ];
+    const args = ["storage", "repartition", "--partitions", String(split)];
+    const start = performance.now();
+    await promisify(execFile)(LAUNCHER, [...args, ...sets.flatMap((set) => ["--set", set])]);
+    const seconds = (performance.now() - start) / 1000;
+    return this.#withNode("starting after the split", settings, ({ startSeconds }) =>
+      Promise.resolve({ split_seconds: seconds, start_after_split_seconds: startSeconds }),
+    );
   }
 
   async #takeOver(): Promise<Figures> {

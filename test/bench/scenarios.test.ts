@@ -183,13 +183,13 @@ test("a killed server answers for every partition, then for every actor", async 
 const SLEEPERS = ["sleepers", "--many", "300", "--interval-ms", "250", "--rounds", "2"];
 
 test("compares many sleepers with few", async () => {
-  const report = await bench(...SLEEPERS, "--few", "30", "--kind", "timers");
+  const report = await bench(...SLEEPERS, "--few", "30", "--kind", "timers", "--split", "32");
   expect(report.figures).toMatchObject({ few_verified_sleepers: 30, many_verified_sleepers: 300 });
   for (const name of ["idle_pss_mb", "written_bytes_per_round", "archived_bytes_per_round"]) {
     expect(report.ratios[name], name).toBeGreaterThan(0);
   }
   expectFigures(report, ["many_ask_max_ms", "many_wake_p99_ms", "many_deploy_ms"]);
-  expectFigures(report, ["many_sleeping_actors", "many_filling_peak_pss_mb"]);
+  expectFigures(report, ["many_sleeping_actors", "many_filling_peak_pss_mb", "many_split_seconds"]);
   expect(Object.keys(report.ratios).filter((name) => name.includes("sleep"))).toEqual([]);
 });
 
