@@ -48,7 +48,7 @@ export class Rehearsals {
     return this.waking > 0 || this.running.some(({ revision }) => revision.agent === agent.name);
   }
 
-  /** Starts a rehearsal. Groups the agent's actors by the code that they run, and samples up to `actorsMax` actors from each of some groups (see `sampleSizeOf`). */
+  /** Starts a rehearsal. Groups the agent's actors by the code that they run, and samples up to `actorsMax` actors from each of some groups. */
   start(revision: AgentRevision, actorsMax: number, done: Rehearsal["done"]): void {
     const { state, waker } = this.host;
     const share = state.agents.get(revision.agent);
@@ -58,19 +58,17 @@ export class Rehearsals {
       needsUpgrade(actor, revision),
     );
     const groups = chooseGroups([...awake(), ...standIns.map(({ actor }) => actor)], state);
-    const sleepers = groups.flatMap((group, i) =>
+    const sleepers = groups.flatMap((group) =>
       examplesOf(
         standIns.filter(({ actor }) => groupOf(actor) === group),
-        sampleSizeOf(i, groups.length, actorsMax),
+        actorsMax,
       ),
     );
     let left = sleepers.length + 1;
     const goOn = (): void => {
       if (--left > 0) return;
       const actors = Map.groupBy(awake(), groupOf);
-      const sample = groups.flatMap((group, i) =>
-        sampleOf(actors.get(group) ?? [], sampleSizeOf(i, groups.length, actorsMax)),
-      );
+      const sample = groups.flatMap((group) => sampleOf(actors.get(group) ?? [], actorsMax));
       this.running.push({ revision, left: sample, results: [], done });
       this.waking--;
     };
@@ -199,12 +197,6 @@ function chooseGroups(actors: readonly Actor[], { id, partitions }: PartitionSta
   const others = Math.max(GROUPS_MIN, Math.floor(GROUPS_MAX / partitions)) - 1;
   const [count, first] = [groups.length - 1, id * others];
   return groups.filter((_, i) => i === 0 || (i - 1 + count - (first % count)) % count < others);
-}
-
-/** The groups after the first, which has the newest code, share two samples. So more versions don't make a dry run longer. */
-function sampleSizeOf(group: number, groups: number, actorsMax: number): number {
-  if (group === 0 || groups <= GROUPS_MIN) return actorsMax;
-  return Math.max(1, Math.floor(((GROUPS_MIN - 1) * actorsMax) / (groups - 1)));
 }
 
 /** Returns the addresses of the sleepers that `sampleOf` would prefer. */

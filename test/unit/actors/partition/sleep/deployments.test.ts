@@ -226,20 +226,6 @@ test("a dry run tries sleepers, of a bounded number of versions", () => {
   expect(tried.filter(({ address }) => keys.slice(25, 30).includes(address))).toHaveLength(2);
 });
 
-test("the old versions of a partition share the sample of a dry run", () => {
-  const driver = sleepyShard();
-  for (const version of numbers(9)) {
-    const addresses = numbers(4).map((i) => at(`${version}-${i}`));
-    sendAll(driver, addresses, "count 1");
-    sleep(driver);
-    deploy(driver, newVersion(driver));
-  }
-  const revision = newVersion(driver);
-  const tried = driver.query({ kind: "rehearse", partition: 0, revision, actorsMax: 4 });
-  const versions = (tried as RehearsedActor[]).map(({ address }) => address.at(-3));
-  expect(versions.sort().join("")).toBe("012345678888");
-});
-
 test.for(["deleted", "made ephemeral"])(
   "an agent that is %s leaves no sleepers to a later one",
   (how) => {
