@@ -41,6 +41,7 @@ export class SpaceWatch {
   /** Set when not even a segment of the log fits, so that the rest is left for asks, which can delete data. */
   refusesSends = false;
   readonly #ports: SpacePorts;
+  #isNearReserve = false;
 
   constructor(ports: SpacePorts) {
     this.#ports = ports;
@@ -49,7 +50,7 @@ export class SpaceWatch {
   async check(): Promise<void> {
     const ports = this.#ports;
     // Files that wait for reuse count as used, and nothing else frees them while sends are refused.
-    if (this.warning !== undefined) await ports.storage.freeReusable?.();
+    if (this.#isNearReserve) await ports.storage.freeReusable?.();
     this.measured = await ports.storage.space();
     const { bytes, bytesFree, boundBy } = this.measured;
     const spaceBytes = bytes + bytesFree;
@@ -60,6 +61,7 @@ export class SpaceWatch {
     const reserves = this.refusesNewActors ? RECOVERED_RESERVES : 1;
     this.refusesNewActors = bytesFree > 0 && usableBytes < reserves * reserveBytes;
     this.refusesSends = this.refusesNewActors && usableBytes < segmentBytes;
+    this.#isNearReserve = bytesFree < SCARCE_RESERVES * reserveBytes;
     const scarceBytes = Math.max(SCARCE_RESERVES * reserveBytes, spaceBytes * SCARCE_SHARE);
     const { name, fix } = BOUNDS[boundBy];
     this.warning =

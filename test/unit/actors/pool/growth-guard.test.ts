@@ -72,6 +72,16 @@ test("frees the files that wait for reuse, but only when space is scarce", async
   expect(await scene.statesAt(1000, 1000, 300, 300)).toEqual(states);
 });
 
+test("keeps the files that wait for reuse while a large disk only warns", async () => {
+  const scene = new Scene();
+  scene.space.bytes = 1000 * GIB;
+  scene.reusableBytes = 256 * MIB;
+  expect(await scene.statesAt(3000, 3000)).toEqual(["warns", "warns"]);
+  expect(scene.reusableBytes).toBe(256 * MIB);
+  await scene.statesAt(2000, 2000);
+  expect(scene.reusableBytes).toBe(0);
+});
+
 test("leaves the refusals to the failing writes when no space is free", async () => {
   expect(await new Scene().statesAt(1, 0, 1)).toEqual(["no sends", "warns", "no sends"]);
 });
