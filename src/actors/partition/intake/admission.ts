@@ -83,9 +83,11 @@ export function refusalOf(
   const expired = event === "message" ? socketMessageRefusal(state, actor, envelope) : undefined;
   if (expired !== undefined) return expired;
   // A late event of a socket must not create an actor again that was deleted or has ended, which would bring its key back.
+  // An ephemeral actor may only have been lost in a restart, so its agent decides on a `resume`, unless actors have ended.
+  const isRemoved = !share.isEphemeral || share.hasEndedActors;
   if (
     actor === undefined &&
-    (isSocketEnd(event) || (share.hasEndedActors && socketEventOf(envelope) === "resume"))
+    (isSocketEnd(event) || (isRemoved && socketEventOf(envelope) === "resume"))
   ) {
     return { code: "SOCKET_EXPIRED", reason: "The actor of the socket does not exist." };
   }

@@ -33,13 +33,19 @@ test("a repeated message does not bring a deleted actor back, and no checkpoint 
   expect(driver.ask(ANNA, "1")?.text).toBe("1 1");
 });
 
-test.for(["close", "forget"])("the %s of a socket does not bring a deleted actor back", (event) => {
-  const driver = driverWithActors();
-  deleteAnna(driver);
-  driver.submit(ANNA, "", { headers: { "http-socket-event": event } });
-  driver.settle();
-  expect(driver.query({ kind: "actor", partition: 0, address: ANNA })).toBeUndefined();
-});
+test.for(["close", "forget", "resume"])(
+  "the %s of a socket does not bring a deleted actor back",
+  (event) => {
+    const driver = driverWithActors();
+    deleteAnna(driver);
+    driver.submit(ANNA, "", {
+      headers: { "http-socket-event": event },
+      wantsReply: event === "resume",
+    });
+    driver.settle();
+    expect(driver.query({ kind: "actor", partition: 0, address: ANNA })).toBeUndefined();
+  },
+);
 
 test("a deletion during a checkpoint leaves the next actor with the key its own memory", () => {
   const driver = driverWithActors();
