@@ -1,4 +1,5 @@
 /** Creates the parts of the kernel that run partitions: the worker pool, the routing of messages, and the link to the cluster. */
+import { NOTHING_DELIVERED } from "../actors/contract/index.ts";
 import { systemClock } from "../base/clock.ts";
 import { CaxtonError } from "../base/errors.ts";
 import { Rates } from "../base/rate-limits/rates.ts";
@@ -201,6 +202,8 @@ export function createRuntime(
       failed,
     });
   const streams = new IngressRouter({ own, partitions: cluster.calls, workers: pool });
+  // The gateway starts after the partitions, and may have to wait for the NATS servers.
+  if (expectedConsumer !== undefined) streams.delivered(NOTHING_DELIVERED);
 
   listener.set({
     cluster: () => cluster,

@@ -73,6 +73,7 @@ export type {
   TraceSearch,
 } from "./history.ts";
 export type {
+  DeliveredTimes,
   Ingress,
   IngressListener,
   Stall,
@@ -80,6 +81,7 @@ export type {
   StreamOffset,
   StreamPosition,
 } from "./ingress.ts";
+export { NOTHING_DELIVERED } from "./ingress.ts";
 export { type KernelWatcher, NO_WATCHER } from "./kernel-watcher.ts";
 export type { NodeKernel } from "./kernel.ts";
 export {

@@ -37,6 +37,19 @@ export interface StreamOffset {
   readonly storedS: number;
 }
 
+/**
+ * Times before which every message that NATS has stored was delivered, in milliseconds since 1970. Later messages may be held up.
+ * An outdated time is safe, because it is an earlier one.
+ */
+export interface DeliveredTimes {
+  /** For the sends to each partition. Lacks the partitions whose time is unknown. */
+  readonly sendsMs: ReadonlyMap<number, number>;
+  /** For the messages of all topics. */
+  readonly topicsMs: number;
+}
+
+export const NOTHING_DELIVERED: DeliveredTimes = { sendsMs: new Map(), topicsMs: -Infinity };
+
 /** "stopped": suspended or quarantined for `stoppedMs`. Any other receiver is "busy" after `stoppedMs` without progress, and "hung" after `hungMs`. */
 export type Stall = "stopped" | "busy" | "hung";
 
@@ -88,4 +101,6 @@ export interface Ingress {
    * Called every second for the partition of each consumer's oldest message.
    */
   abandon(partition: number, upTo: number, limits: StallLimits): void;
+  /** Called every few seconds while an agent has expiry. Its actors count as idle only up to these times. */
+  delivered(times: DeliveredTimes): void;
 }

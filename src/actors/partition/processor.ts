@@ -92,12 +92,8 @@ export class PartitionProcessor {
   private readonly backoff = new MinHeap<Actor>();
   /** Called after an entry that may have given sleeping actors work. */
   onChange: (() => void) | undefined;
-  /** The progress in the NATS stream. The stream's intake writes it, and expiry reads it. */
+  /** Tells whether sends from the NATS stream wait for an actor. The stream's intake sets it. */
   readonly streamed = {
-    /** Time at which the stream stored the newest message that was processed. */
-    storedMs: 0,
-    /** The `elapsedMs` at which a message last arrived or ended its wait. */
-    seenAtMs: -Infinity,
     waitsFor: (_address: string): boolean => false,
   };
   turnsReplayed = 0;

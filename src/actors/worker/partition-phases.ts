@@ -10,6 +10,7 @@ import {
 import { IDLE } from "../partition/state/actor.ts";
 import type { PartitionRecovery } from "../partition/checkpoint/recovery.ts";
 import { onOwnClock } from "../partition/state/partition-clock.ts";
+import type { DeliveredTimes } from "../contract/ingress.ts";
 import type { GrowthRefusals } from "../partition/state/growth-refusals.ts";
 import type { Post } from "./shard-output.ts";
 import type { WorkerStart } from "./worker-protocol.ts";
@@ -28,6 +29,7 @@ export class PartitionPhases {
   private readonly closing = new Map<number, HostedPartition>();
   private clusterVersion = FIRST_CLUSTER_VERSION;
   private growthRefusals: GrowthRefusals = {};
+  private delivered: DeliveredTimes | undefined;
 
   constructor(start: WorkerStart, ports: PartitionPhasesPorts) {
     this.start = start;
@@ -47,11 +49,17 @@ export class PartitionPhases {
     }
   }
 
+  setDelivered(times: DeliveredTimes): void {
+    this.delivered = times;
+    for (const { upkeep } of this.ports.partitions.values()) upkeep.expiry.delivered = times;
+  }
+
   finishRecovery(recovery: PartitionRecovery, clocksAheadMs: readonly number[]): void {
     const { id, time } = recovery.state;
     time.wallMs = onOwnClock(time.wallMs, clocksAheadMs, this.ports.partitionPorts.clock.wallMs());
     const hosted = hostPartition(recovery, this.start, this.ports);
     recovery.state.local.growthRefusals = this.growthRefusals;
+    hosted.upkeep.expiry.delivered = this.delivered;
     this.ports.partitions.set(id, hosted);
     this.ports.post(recoveredOf(hosted, recovery), []);
   }

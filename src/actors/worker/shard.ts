@@ -304,6 +304,9 @@ export class Shard {
       case "growth-refusals":
         this.phases.setGrowthRefusals(message.refusals);
         return;
+      case "delivered":
+        this.phases.setDelivered(message.times);
+        return;
       case "pause":
         this.phases.pause(this.partition(message.partition));
         return;

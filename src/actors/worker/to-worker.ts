@@ -1,5 +1,5 @@
 /** The messages from the main thread to a worker. worker-protocol.ts has the rules. */
-import type { StallLimits } from "../contract/ingress.ts";
+import type { DeliveredTimes, StallLimits } from "../contract/ingress.ts";
 import type { Packed } from "./packed-bytes.ts";
 import type { Control, SkipLost } from "../partition/control.ts";
 import type { StreamedMessage } from "../partition/intake/stream-intake.ts";
@@ -26,6 +26,7 @@ export type ToWorker =
   | { readonly kind: "relieve" }
   /** Replaces the refusals that all partitions apply because the node is short of storage or memory. */
   | { readonly kind: "growth-refusals"; readonly refusals: GrowthRefusals }
+  | { readonly kind: "delivered"; readonly times: DeliveredTimes }
   | RecoveryStep
   | OpenPartition
   /** Pauses a partition because the log is full. It writes the results of work in flight, but starts no new work. */

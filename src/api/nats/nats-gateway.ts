@@ -26,6 +26,7 @@ import { ClientAccess } from "./client-access.ts";
 import { DeadLetters } from "./dead-letters.ts";
 import { eraseStreams } from "./erase-streams.ts";
 import { EventPublisher } from "./event-publisher.ts";
+import { watchHeldMessages } from "./held-messages.ts";
 import { KnownLetters } from "./known-letters.ts";
 import { untilAnswered } from "./outages.ts";
 import { SendConsumers } from "./send-consumers.ts";
@@ -118,7 +119,9 @@ export async function startNatsGateway(options: NatsGatewayOptions): Promise<Nat
     topics.namespacesChanged();
     void options.clients?.check();
   });
-  const consumers = [new SendConsumers({ ...ports, stream, partitions, stall }), topicConsumer];
+  const sendConsumers = new SendConsumers({ ...ports, stream, partitions, stall });
+  const unwatchHeld = watchHeldMessages(kernel, sendConsumers, topicConsumer);
+  const consumers = [sendConsumers, topicConsumer];
   for (const consumer of consumers) consumer.start();
   void resetOnReconnect(connection, consumers);
   return {
@@ -128,6 +131,7 @@ export async function startNatsGateway(options: NatsGatewayOptions): Promise<Nat
       await stopEvents();
       await Promise.all([
         stopRequests(),
+        unwatchHeld(),
         deadLetters.stop(),
         ...consumers.map((each) => each.stop()),
       ]);

@@ -7,7 +7,7 @@
  * 2. A message that waits for space in a mailbox keeps all later messages in the stream. If the stream is half full and
  *    the receiver is stuck, its messages become dead letters, because other agents need the space.
  */
-import type { IngressListener, StallLimits } from "../../actors/contract/index.ts";
+import type { IngressListener, StallLimits, StreamPosition } from "../../actors/contract/index.ts";
 import { isStuckReceiver } from "../../actors/partition/index.ts";
 import { minOf } from "../../base/collections/long-lists.ts";
 import { CaxtonError } from "../../base/errors.ts";
@@ -33,7 +33,7 @@ const TRIMMING = "trimming the send stream";
 
 export class SendConsumers implements IngressListener {
   private readonly ports: SendConsumersPorts;
-  private readonly ingress: SendConsumerPorts["ingress"];
+  readonly ingress: SendConsumerPorts["ingress"];
   private readonly consumers: readonly SendConsumer[];
   private readonly endTrims: () => Promise<void>;
   private readonly unwatch: () => void;
@@ -94,6 +94,18 @@ export class SendConsumers implements IngressListener {
     }
   }
 
+  /** Returns the time at which the oldest unsettled message of each open partition was stored, or Infinity. */
+  async heldFromMs(): Promise<[partition: number, ms: number][]> {
+    const { stream } = this.ports;
+    const state = await stream.state();
+    const heldFrom = async (partition: number): Promise<[number, number]> => {
+      if (state.first > state.last) return [partition, Infinity];
+      const floor = floorIn(state, await this.ingress.position(partition));
+      return [partition, await stream.storedAfterMs(partition, floor)];
+    };
+    return Promise.all([...this.open].map(heldFrom));
+  }
+
   private get isAlone(): boolean {
     return this.open.size === this.ports.partitions;
   }
@@ -137,9 +149,7 @@ export class SendConsumers implements IngressListener {
 
   /** Returns the number up to which a partition of another node does not need the messages of the stream. */
   private async floorElsewhere(partition: number, state: SendStreamState): Promise<number> {
-    const position = await this.ingress.knownPosition(partition);
-    // After a restore, the position is one in the old stream until the gateway of the other node has started.
-    const floor = isPositionIn(state, position.incarnation, position.upToS) ? position.floor : 0;
+    const floor = floorIn(state, await this.ingress.knownPosition(partition));
     return (await this.ports.stream.hasAfter(partition, floor)) ? floor : state.last;
   }
 
@@ -163,4 +173,9 @@ export class SendConsumers implements IngressListener {
     if (blocksStream)
       throw new CaxtonError("OVERLOADED", `Messages wait for ${receiver} (${stall ?? "behind"}).`);
   }
+}
+
+/** After a restore, a position is one in the old stream until the gateway of the partition's node has started to read. */
+function floorIn(state: SendStreamState, position: StreamPosition): number {
+  return isPositionIn(state, position.incarnation, position.upToS) ? position.floor : 0;
 }

@@ -22,6 +22,8 @@ export interface SendStream {
   storedS(n: number): Promise<number | undefined>;
   /** Returns true if the stream has a message of the partition after message `n`. */
   hasAfter(partition: number, n: number): Promise<boolean>;
+  /** Returns the time at which the partition's first message after message `n` was stored, or Infinity. */
+  storedAfterMs(partition: number, n: number): Promise<number>;
   /** Returns the partition's first message that was stored in this second or later. */
   firstSince(partition: number, seconds: number): Promise<number | undefined>;
   /**
@@ -72,6 +74,10 @@ export function sendStreamOf(
       query = { seq: found.seq + 1, next_by_subj: subject };
     }
   };
+  const storedAfterMs = async (partition: number, n: number): Promise<number> => {
+    const found = sentTo(partition).map((next_by_subj) => find({ seq: n + 1, next_by_subj }));
+    return minOf((await Promise.all(found)).map((message) => message?.time.getTime() ?? Infinity));
+  };
   return {
     name,
     state: async () => {
@@ -92,10 +98,8 @@ export function sendStreamOf(
       const found = await find({ seq: n });
       return found === null ? undefined : secondOf(found);
     },
-    hasAfter: async (partition, n) => {
-      const found = sentTo(partition).map((next_by_subj) => find({ seq: n + 1, next_by_subj }));
-      return (await Promise.all(found)).some((message) => message !== null);
-    },
+    hasAfter: async (partition, n) => (await storedAfterMs(partition, n)) < Infinity,
+    storedAfterMs,
     firstSince: async (partition, seconds) => {
       const found = sentTo(partition).map((subject) => firstOfSubject(subject, seconds));
       const first = minOf(await Promise.all(found));

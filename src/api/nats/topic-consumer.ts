@@ -30,6 +30,7 @@ import { sizeOf } from "./envelope-headers.ts";
 import type { KnownLetters } from "./known-letters.ts";
 import { rethrow } from "./outages.ts";
 import { type ConsumerPorts, StreamConsumer } from "./stream-consumer.ts";
+import { firstFrom } from "./streams.ts";
 import type { TopicOverflow } from "./topic-overflow.ts";
 import { TopicProgress } from "./topic-progress.ts";
 import {
@@ -105,6 +106,13 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
     if (isActive === this.isActive) return;
     this.isActive = isActive;
     this.reset();
+  }
+
+  /** Returns the time at which the oldest unsettled message was stored, or Infinity. Also works if another node reads the stream, or none. */
+  async heldFromMs(): Promise<number> {
+    const { jsm } = this.ports;
+    const floor = settledUpTo(await findConsumers(jsm, await jsm.streams.info(this.streamName)));
+    return (await firstFrom(jsm, this.streamName, floor + 1))?.time.getTime() ?? Infinity;
   }
 
   protected override isNeeded(): boolean {

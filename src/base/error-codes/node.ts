@@ -28,7 +28,7 @@ export const NODE_ERRORS = define({
     http: 429,
     retryable: true,
     text: "The node has no memory left for new messages.",
-    hint: "Retry later. If this happens often, give the node more memory, raise limits.memoryBytesMax, or spread the agents over more nodes.",
+    hint: "Retry later. If this happens often, give the node more memory, raise limits.memoryBytesMax, or spread the agents over more nodes. Durable actors don't expire while memory is full.",
   },
   DEDUP_WINDOW_FULL: {
     grpc: "RESOURCE_EXHAUSTED",

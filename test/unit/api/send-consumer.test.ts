@@ -68,6 +68,7 @@ const until = (condition: () => boolean) => expect.poll(condition, { interval: 1
 const last = () => Math.max(0, ...messages.keys());
 
 const stream: SendStream = {
+  storedAfterMs: async () => Infinity,
   name: "SEND",
   state: () =>
     Promise.resolve({
@@ -97,6 +98,7 @@ const stream: SendStream = {
 };
 
 const ingress: Ingress = {
+  delivered: () => undefined,
   position: (partition) => Promise.resolve(positions.get(partition)!),
   knownPosition: (partition) => Promise.resolve(positions.get(partition)!),
   rewind: (partition, incarnation, n) => {

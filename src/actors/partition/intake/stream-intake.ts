@@ -115,7 +115,6 @@ export class StreamIntake {
     if (message.n > this.newest) {
       this.newest = message.n;
       this.arrived.push(message);
-      this.processor.streamed.seenAtMs = this.processor.clock.elapsedMs();
       // Begins to read the receiver now, so that the messages don't wait for their receivers one after another.
       this.isReceiverKnown(message);
     } else if (this.processor.state.stream.isDone(message.n)) {
@@ -221,7 +220,6 @@ export class StreamIntake {
    */
   private process(message: StreamedMessage): boolean {
     const { n, storedS, envelope } = message;
-    this.processor.streamed.storedMs = 1000 * storedS;
     if (this.processor.state.stream.isDone(n)) {
       this.settled.push(n);
       return true;
@@ -258,7 +256,6 @@ export class StreamIntake {
 
   private endWait(lane: Lane): void {
     const { key } = lane.shift()!;
-    this.processor.streamed.seenAtMs = this.processor.clock.elapsedMs();
     if (key !== undefined) this.waitingIds.delete(key);
   }
 

@@ -5,6 +5,7 @@
 import { minOf } from "../../../base/collections/long-lists.ts";
 import { WAKE_OVERHEAD_BYTES } from "../../../storage/frame-codec.ts";
 import { scheduledActor } from "../../agent/scheduled-message.ts";
+import type { DeliveredTimes } from "../../contract/ingress.ts";
 import { encodeControl } from "../control.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import type { Actor } from "../state/actor.ts";
@@ -31,12 +32,12 @@ const CHECK_SHARE = 0.1;
 const CHECK_MS_MAX = 60_000;
 /** Time after a start, a suspension or a refusal of messages in which nothing expires, so that messages that have waited elsewhere can arrive. */
 const GRACE_MS_MAX = 60_000;
-/** Time without a message from the NATS stream after which its backlog counts as read. */
-const BACKLOG_MS = 10_000;
 /** Actors that one step removes. */
 const STEP_ACTORS = 256;
 
 export class Expiry {
+  /** Undefined if the node has no NATS gateway. */
+  delivered: DeliveredTimes | undefined;
   readonly #host: PartitionProcessor;
   readonly #ports: Pick<ScanPorts, "mayWake" | "damaged">;
   /** Difference between the agents' clock and `elapsedMs` when the partition was opened. */
@@ -119,25 +120,34 @@ export class Expiry {
   }
 
   /** Whether the node keeps messages from the agent's existing actors. Otherwise expiry continues in a shortage, which it may end. */
-  #isRefused({ isEphemeral, revision }: AgentShare): boolean {
-    const { refusesAll, durableSend, newActor, newDurableActor } =
-      this.#host.state.local.growthRefusals;
-    if (refusesAll || (durableSend && !isEphemeral)) return true;
-    // A subscriber that can't be created stalls the topics for all others.
-    return (newActor ?? newDurableActor) !== undefined && !!revision.manifest.subscribe?.length;
+  #isRefused(share: AgentShare): boolean {
+    const { refusesAll, durableSend } = this.#host.state.local.growthRefusals;
+    if (this.#mustFreeMemory(share)) return false;
+    return refusesAll !== undefined || (durableSend !== undefined && !share.isEphemeral);
+  }
+
+  /** Whether the actors expire although their messages may be held up. Otherwise a node that they have filled would stay full. */
+  #mustFreeMemory({ isEphemeral }: AgentShare): boolean {
+    const { refusesAll, newActor } = this.#host.state.local.growthRefusals;
+    return isEphemeral && (refusesAll === "memory" || newActor?.code === "MEMORY_FULL");
+  }
+
+  /** Returns the time from which NATS may hold up messages for the agent's actors. */
+  #heldFromMs(share: AgentShare): number {
+    if (this.delivered === undefined || this.#mustFreeMemory(share)) return Infinity;
+    const { sendsMs, topicsMs } = this.delivered;
+    const isSubscriber = !!share.revision.manifest.subscribe?.length;
+    return Math.min(sendsMs.get(this.#host.id) ?? -Infinity, isSubscriber ? topicsMs : Infinity);
   }
 
   /** Returns the time of the last activity up to which the agent's actors expire now. */
   #untilMs(share: AgentShare): number {
-    const { clock, streamed, state } = this.#host;
+    const { clock } = this.#host;
     // Also ends a check that is still running when a new grace period has begun.
     if (!this.#isRunning(share) || (this.#checks.get(share)?.isGrace ?? true)) return -Infinity;
     // A wall clock that is set forward by mistake must not remove all actors.
     const nowMs = Math.min(clock.nowMs(), clock.elapsedMs() + this.#offsetMs);
-    // While a backlog arrives from NATS, later messages of it may be for actors that look idle. Waiting messages may hold the backlog up.
-    const isArriving =
-      state.stream.waiting.size > 0 || streamed.seenAtMs + BACKLOG_MS > clock.elapsedMs();
-    return Math.min(nowMs, isArriving ? streamed.storedMs : Infinity) - idleLimitOf(share);
+    return Math.min(nowMs, this.#heldFromMs(share)) - idleLimitOf(share);
   }
 
   *#check(shares: readonly AgentShare[]): Steps {

@@ -16,8 +16,8 @@ export interface GrowthRefusals {
   readonly newDurableActor?: GrowthRefusal | undefined;
   /** Applies to each send to a durable actor. */
   readonly durableSend?: GrowthRefusal | undefined;
-  /** Set while the node refuses all messages before they reach a partition, such as when its memory or its disk is full. */
-  readonly refusesAll?: true | undefined;
+  /** Set while the node refuses all messages before they reach a partition, because its memory is full, or its storage is full or unreachable. */
+  readonly refusesAll?: "memory" | "storage" | undefined;
 }
 
 export function shortageRefusal(

@@ -4,10 +4,11 @@
  * Owns one open batch for each worker. All messages that arrive in one turn of the event loop are posted to the worker
  * together.
  */
-import type { Workers } from "../worker-pool.ts";
+import type { WorkerPool, Workers } from "../worker-pool.ts";
 import { Batches } from "../../../base/collections/batches.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import type {
+  DeliveredTimes,
   Ingress,
   IngressListener,
   StallLimits,
@@ -26,7 +27,7 @@ export interface IngressRouterPorts {
   readonly own: LocalPartitions;
   /** Calls to all partitions. */
   readonly partitions: PartitionCalls;
-  readonly workers: Workers;
+  readonly workers: Workers & Pick<WorkerPool, "threads">;
 }
 
 interface Numbered {
@@ -103,6 +104,10 @@ export class IngressRouter implements Ingress {
 
   abandon(partition: number, upTo: number, limits: StallLimits): void {
     this.batchFor(partition).abandoned.push({ partition, upTo, limits });
+  }
+
+  delivered(times: DeliveredTimes): void {
+    this.ports.workers.threads.set({ kind: "delivered", times });
   }
 
   private batchFor(partition: number): Batch {

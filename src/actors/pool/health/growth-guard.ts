@@ -100,7 +100,7 @@ export class GrowthGuard {
       newActor: memory.isNearlyFull ? refusal("MEMORY_FULL", "new actors", ofMemory) : undefined,
       newDurableActor: ofStorage,
       durableSend: refusesSends ? ofStorage : undefined,
-      refusesAll: memory.isFull || this.#ports.refusesChanges() || undefined,
+      refusesAll: memory.isFull ? "memory" : this.#ports.refusesChanges() ? "storage" : undefined,
     };
   }
 }

@@ -67,7 +67,7 @@ interface ThreadEvents {
 /** Messages that set a value in a worker. The newest one of each kind is kept for threads that start later. */
 type Setting = Extract<
   ToWorker,
-  { kind: "observe" | "cluster-version" | "after-restore" | "growth-refusals" }
+  { kind: "observe" | "cluster-version" | "after-restore" | "growth-refusals" | "delivered" }
 >;
 
 export class WorkerThreads {

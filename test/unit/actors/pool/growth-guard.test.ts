@@ -108,5 +108,5 @@ test("notifies the partitions while the node refuses all messages", () => {
     scene.guard.update();
     return scene.refusals;
   });
-  expect(announced).toEqual([{ refusesAll: true }, {}, { refusesAll: true }]);
+  expect(announced).toEqual([{ refusesAll: "memory" }, {}, { refusesAll: "storage" }]);
 });

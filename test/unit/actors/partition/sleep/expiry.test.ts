@@ -1,5 +1,6 @@
 /** Actors that stay idle for `spec.expireAfterIdleMs` are removed. */
 import { expect, test } from "vitest";
+import { NOTHING_DELIVERED } from "../../../../../src/actors/contract/index.ts";
 import { SOCKET_KEY_PREFIX } from "../../../../../src/actors/message/socket-headers.ts";
 import type { GrowthRefusals } from "../../../../../src/actors/partition/state/growth-refusals.ts";
 import { lettersIn, type ShardDriver } from "../../../../support/shard-driver.ts";
@@ -25,6 +26,7 @@ const MINUTE_MS = 60_000;
 const expiring = (more = "") => ({ name: "probe", wasm, spec: `expireAfterIdleMs: 1d, ${more}` });
 
 const SHORT = { code: "STORAGE_FULL", reason: "short" } as const;
+const NO_MEMORY = { code: "MEMORY_FULL", reason: "short" } as const;
 
 function refuse(driver: ShardDriver, refusals: GrowthRefusals): void {
   driver.handle({ kind: "growth-refusals", refusals });
@@ -35,6 +37,10 @@ const refusingForDays = (refusals: GrowthRefusals) => (driver: ShardDriver) => {
   for (const ms of [0, DAY_MS, DAY_MS]) pass(driver, ms);
   refuse(driver, {});
 };
+
+function deliveredUpTo(driver: ShardDriver, sendsMs: number, topicsMs: number): void {
+  driver.handle({ kind: "delivered", times: { sendsMs: new Map([[0, sendsMs]]), topicsMs } });
+}
 
 function shard(more = "", awakeActorBytesMax = 0): ShardDriver {
   const driver = sleepyShard([expiring(more)], { awakeActorBytesMax });
@@ -129,19 +135,37 @@ test.for(PLACES)("the actor of a schedule that is %s does not expire", ([, place
   expect([ANNA, BEN].map((each) => infoOf(driver, each)?.turns)).toEqual([1, undefined]);
 });
 
-test("a backlog in the NATS stream delays expiry by its age", () => {
+test.for(PLACES)("a backlog of sends delays the expiry of an actor that is %s", ([, place]) => {
   const driver = shard();
-  const storedS = Math.floor(driver.nowMs / 1000);
   driver.ask(ANNA, "count 5");
-  driver.nowMs += 2 * DAY_MS;
-  driver.restart();
-  for (const n of numbers(30)) {
-    driver.stream(n + 1, BEN, "count 1", { id: `id-${n}`, storedS });
-    pass(driver, 5000);
-  }
-  expect(infoOf(driver, ANNA)).toBeDefined();
+  const dueMs = driver.nowMs + DAY_MS;
+  place(driver);
+  deliveredUpTo(driver, dueMs - MINUTE_MS, -Infinity);
+  pass(driver, 2 * DAY_MS);
+  expect(shareOf(driver).actors).toBe(1);
+  deliveredUpTo(driver, dueMs, -Infinity);
   pass(driver, MINUTE_MS);
-  expect(infoOf(driver, ANNA)).toBeUndefined();
+  expect(shareOf(driver).actors).toBe(0);
+});
+
+test("a backlog of topics delays the expiry of a subscriber", () => {
+  const driver = shard("subscribe: [feed]");
+  driver.ask(ANNA, "count 5");
+  const dueMs = driver.nowMs + DAY_MS;
+  deliveredUpTo(driver, dueMs, dueMs - MINUTE_MS);
+  pass(driver, 2 * DAY_MS);
+  expect(shareOf(driver).actors).toBe(1);
+  deliveredUpTo(driver, dueMs, dueMs);
+  pass(driver, MINUTE_MS);
+  expect(shareOf(driver).actors).toBe(0);
+});
+
+test("nothing expires in a partition whose backlog is unknown", () => {
+  const driver = shard();
+  driver.ask(ANNA, "count 5");
+  driver.handle({ kind: "delivered", times: NOTHING_DELIVERED });
+  pass(driver, 2 * DAY_MS);
+  expect(shareOf(driver).actors).toBe(1);
 });
 
 test.for<[string, (driver: ShardDriver) => void]>([
@@ -162,7 +186,7 @@ test.for<[string, (driver: ShardDriver) => void]>([
     },
   ],
   ["a refusal of sends", refusingForDays({ newDurableActor: SHORT, durableSend: SHORT })],
-  ["a refusal of all messages", refusingForDays({ refusesAll: true })],
+  ["a refusal of all messages", refusingForDays({ refusesAll: "memory" })],
   [
     "an outage",
     (driver) => {
@@ -185,7 +209,7 @@ test.for<[string, (driver: ShardDriver) => void]>([
 test.for<[string, GrowthRefusals, number]>([
   ["", { newActor: SHORT, newDurableActor: SHORT }, 0],
   ["durability: ephemeral", { newDurableActor: SHORT, durableSend: SHORT }, 0],
-  ["subscribe: [feed]", { newDurableActor: SHORT }, 1],
+  ["durability: ephemeral", { refusesAll: "storage" }, 1],
 ])(
   "a shortage stops expiry only if it holds up the actor's messages: '%s'",
   ([spec, refusals, left]) => {
@@ -195,6 +219,19 @@ test.for<[string, GrowthRefusals, number]>([
     expect(shareOf(driver).actors).toBe(left);
   },
 );
+
+test.for<[string, string, number, GrowthRefusals]>([
+  ["full", "ephemeral", 0, { refusesAll: "memory" }],
+  ["nearly full", "ephemeral", 0, { newActor: NO_MEMORY }],
+  ["nearly full", "durable", 1, { newActor: NO_MEMORY }],
+  ["ample", "ephemeral", 1, {}],
+])("with a backlog and %s memory, the %s actors left are %i", ([, durability, left, refusals]) => {
+  const driver = shard(`durability: ${durability}`);
+  driver.ask(ANNA, "count 5");
+  deliveredUpTo(driver, driver.nowMs, driver.nowMs);
+  refusingForDays(refusals)(driver);
+  expect(shareOf(driver).actors).toBe(left);
+});
 
 test("an actor neither sleeps nor expires while a send from NATS waits for it", () => {
   const driver = shard("limits: {mailboxBytesMax: 2048, messageBytesMax: 2048}");
@@ -216,17 +253,16 @@ test("an actor neither sleeps nor expires while a send from NATS waits for it", 
   expect(driver.ask(ANNA, "count 0")?.text).toBe("5");
 });
 
-test("waiting sends to new actors delay expiry, because unread sends may be behind them", () => {
+test("a send that waited before a move to an engine without NATS does not stop expiry", () => {
   const driver = shard();
   driver.ask(ANNA, "count 5");
   refuse(driver, { newActor: SHORT });
-  driver.stream(1, BEN, "count 1", { id: "id", storedS: Math.floor(driver.nowMs / 1000) - 1 });
+  driver.stream(1, BEN, "count 1", { id: "id", storedS: Math.floor(driver.nowMs / 1000) });
+  driver.settle();
+  driver.restart();
+  expect(driver.state.stream.waiting.size).toBe(1);
   for (const ms of [0, 2 * DAY_MS]) pass(driver, ms);
-  refuse(driver, {});
-  pass(driver, MINUTE_MS);
-  expect(infoOf(driver, ANNA)).toBeDefined();
-  pass(driver, MINUTE_MS);
-  expect(infoOf(driver, ANNA)).toBeUndefined();
+  expect(shareOf(driver).actors).toBe(0);
 });
 
 test("a wall clock that is set forward removes no actor", () => {
