@@ -68,7 +68,7 @@ const ACTORS = [
 
 /** A pattern names folders that import each other. */
 const CONTROL = ["erasure", "quotas", "(agents|namespaces)", "actors", "history", "status"];
-const BACKUP = ["archive", "restore", "file", "pause"];
+const BACKUP = ["archive", "restore", "repartition", "file", "pause"];
 const HISTORY = [
   "(rebuild|excerpts)",
   "scripts",
@@ -76,6 +76,7 @@ const HISTORY = [
   "traces",
   "reverts",
   "shadow-replay",
+  "split",
   "inspector",
 ];
 

@@ -80,7 +80,8 @@ function churn(options: GrowthOptions): Promise<Measured> {
       for (const [i, peak] of peaks.entries()) figures[`churn_${name}_quarter_${i + 1}`] = peak;
       ratios[`churn_${name}`] = peaks[3]! / peaks[1]!;
     }
-    await turnsAtRest(wire);
+    const turns = await turnsAtRest(wire);
+    if (turns < created) throw new Error(`${created} actors have had only ${turns} turns`);
     await wait(expireMs);
     // Only the spawner stays.
     const expired = async (): Promise<number> => created + 1 - (await metricSums(server))("actors");

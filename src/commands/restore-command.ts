@@ -176,7 +176,7 @@ async function restore(
       ? [`Would restore ${name} as of ${isoTime(atMs)}`, `Read and checked ${parts}. Wrote nothing`]
       : [`Restored ${name} as of ${isoTime(atMs)}`];
   const [splitLines, failure] = await split(target, partitions, options);
-  lines.push(...splitLines);
+  for (const line of splitLines) lines.push(line);
   const periodLines = missingPeriod(origin.streamsUntilMs(), atMs);
   lines.push([...waitingLines, ...periodLines, ...report.lines, ...report.warnings].join("\n"));
   if (isPaused === true && options.dryRun !== true)

@@ -26,4 +26,4 @@ export type { HistoryStart, PastSource } from "./rebuild/source.ts";
 export { storedSource } from "./rebuild/stored-source.ts";
 export { Tally } from "./shadow-replay/tally.ts";
 export type { ChangeOffset, StoredRange } from "./traces/log-jobs.ts";
-export type { SplitItem, Survey, SurveyRequest } from "./split/split-job.ts";
+export type { Survey, SurveyRequest } from "./split/split-job.ts";

@@ -248,9 +248,14 @@ export interface Blobs {
   /**
    * Reads `length` bytes from `offset` on, without checking the hash: the caller has a checksum of its own. Returns
    * undefined if the blob does not exist, is shorter or can't be read. After another node has deleted the blob, a cache may answer
-   * for a few seconds. A `length` of 0 tests whether the blob exists, and uses no cache.
+   * for a few seconds. A `length` of 0 tests whether the blob exists, and uses no cache. Nor does a read with `isRetry`.
    */
-  readRange(sha256: string, offset: number, length: number): Promise<Uint8Array | undefined>;
+  readRange(
+    sha256: string,
+    offset: number,
+    length: number,
+    isRetry?: boolean,
+  ): Promise<Uint8Array | undefined>;
   /** Returns the hashes of all blobs. */
   list(): Promise<string[]>;
   /** Returns the current position. All blobs stored so far are at or before it, and later ones are after it. */

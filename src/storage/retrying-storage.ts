@@ -44,7 +44,7 @@ export function withRetries(storage: Storage, repeat: Repeat): Storage {
     blobs: {
       put: (content) => repeat(() => blobs.put(content)),
       get: (sha256) => repeat(() => blobs.get(sha256)),
-      readRange: (sha256, offset, length) => repeat(() => blobs.readRange(sha256, offset, length)),
+      readRange: (...range) => repeat(() => blobs.readRange(...range)),
       list: () => repeat(() => blobs.list()),
       position: () => repeat(() => blobs.position()),
       delete: (sha256, position) => repeat(() => blobs.delete(sha256, position)),

@@ -61,7 +61,7 @@ export class StorageHold {
       blobs: {
         put: (content) => this.#put(content),
         get: (sha256) => blobs.get(sha256),
-        readRange: (sha256, offset, length) => blobs.readRange(sha256, offset, length),
+        readRange: (...range) => blobs.readRange(...range),
         list: () => blobs.list(),
         position: () => blobs.position(),
         delete: (sha256, position) => this.#delete(sha256, position),

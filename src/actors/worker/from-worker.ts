@@ -151,6 +151,7 @@ interface FetchBlob extends Packed {
   readonly requestId: number;
   readonly partition: number;
   readonly sha256: string;
+  readonly isRetry?: boolean | undefined;
 }
 
 /** Reports a durable checkpoint. The partition no longer needs `blobs`, nor the frames below the checkpoint's `floor`. */

@@ -252,8 +252,8 @@ export class ShardOutput {
   /** Reads a part of a blob that the partition references. */
   fetch(partition: number, part: BlobPart, done: (bytes: Buffer | undefined) => void): void {
     const requestId = this.fetches.add(done);
-    const { sha256, offset, length } = part;
-    this.post({ kind: "fetch", requestId, partition, sha256, offset, length }, []);
+    const { sha256, offset, length, isRetry } = part;
+    this.post({ kind: "fetch", requestId, partition, sha256, offset, length, isRetry }, []);
   }
 
   fetched(requestId: number, bytes: Buffer | undefined): void {

@@ -17,6 +17,7 @@ import { BinaryReader, BinaryWriter } from "../../actors/message/index.ts";
 import { checkpointAsOf, wrongPartitionCount } from "../../actors/log/index.ts";
 
 export const FRAMES_MAGIC = 0x31485843; // "CXH1"
+export const MAGIC_BYTES = 4;
 
 type FaultPoint = (name: string) => void;
 
@@ -106,7 +107,7 @@ async function appendFrames(
     }
     if (last >= lastFrameNo) continue;
     if (last === 0) await log.setFirstSequence(partition, firstFrameNo);
-    const reader = new BinaryReader(await blobOf(storage, frames), 4);
+    const reader = new BinaryReader(await blobOf(storage, frames), MAGIC_BYTES);
     for (const [i, frame] of reader.list(() => reader.block()).entries())
       if (firstFrameNo + i > last) await window.add(partition, firstFrameNo + i, frame);
     faultPoint?.("repartition.appending");

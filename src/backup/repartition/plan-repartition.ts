@@ -28,6 +28,7 @@ import { CHECKPOINT_MAGIC, PACK_MAGIC, PART_MAGIC } from "../../actors/partition
 import { undefinedIfDamaged } from "../restore/partition-ends.ts";
 import {
   FRAMES_MAGIC,
+  MAGIC_BYTES,
   type HeirPlan,
   type RepartitionPlan,
   storedFrames,
@@ -236,7 +237,7 @@ class Planner {
 async function partitionBlobs({ blobs }: Stores, hashes: readonly string[]): Promise<string[]> {
   const found: string[] = [];
   for (const sha256 of hashes) {
-    const start = await blobs.readRange(sha256, 0, 4).catch(undefinedIfDamaged);
+    const start = await blobs.readRange(sha256, 0, MAGIC_BYTES).catch(undefinedIfDamaged);
     if (start !== undefined && PARTITION_MAGICS.has(asBuffer(start).readUInt32LE(0)))
       found.push(sha256);
   }

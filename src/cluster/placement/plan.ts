@@ -161,7 +161,7 @@ function moveOwners(partitions: Partition[], nodes: Node[], movesMax: number): n
 
 /**
  * Returns the best new owner: a standby that has caught up, else the next owner of a move in progress, else a standby that is
- * loading a checkpoint, else the least loaded node.
+ * loading a checkpoint and may keep the partition, else the least loaded node.
  */
 function successorOf(partition: Partition, nodes: Node[]): Node | undefined {
   return least(nodes, (node) => {

@@ -46,7 +46,7 @@ const DELETED_KEYS_MAX = 256;
 
 /** A pack with sleepers is emptied if at most this share of it is in use, or if it is one of many small ones. */
 const USED_SHARE_MIN = 0.4;
-/** A larger pack stays: its entry adds less than a thousandth of its size to a checkpoint, while emptying it wakes all its sleepers. */
+/** A larger pack stays: its entry adds about a thousandth of its size to a checkpoint, while emptying it wakes all its sleepers. */
 const SMALL_PACK_BYTES = 64 * 1024;
 const SMALL_PACKS_MAX = 64;
 /** Finding a pack's sleepers takes a scan of the index. So the garbage must exceed the size of the index, and this size. */

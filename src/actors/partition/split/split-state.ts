@@ -22,7 +22,7 @@ export interface SplitRequest extends Omit<MoverPorts, "heirIndexOf"> {
   /** The new number of partitions. */
   readonly partitions: number;
   readonly log: PartitionLogEnd;
-  revision(this: void, id: number): AgentRevision;
+  readonly revision: (id: number) => AgentRevision;
 }
 
 /** Returns the index of an address's heir among those of its partition. Heir i of partition p is partition p + i × `from`. */

@@ -3,6 +3,8 @@ export interface BlobPart {
   readonly sha256: string;
   readonly offset: number;
   readonly length: number;
+  /** Set if an earlier read of these bytes has failed, so that no cache may answer. */
+  readonly isRetry?: boolean | undefined;
 }
 
 export interface BlobPorts {

@@ -70,8 +70,8 @@ export class WorkerBlobs {
         return { kind: "stored", requestId: request.requestId, sha256 };
       }
       case "fetch": {
-        const { requestId, sha256, offset, length } = request;
-        const bytes = await this.storage.blobs.readRange(sha256, offset, length);
+        const { requestId, sha256, offset, length, isRetry } = request;
+        const bytes = await this.storage.blobs.readRange(sha256, offset, length, isRetry);
         return { kind: "fetched", requestId, bytes };
       }
       case "trim":

@@ -101,7 +101,13 @@ export class JetStreamBlobs implements Blobs {
     throw new CaxtonError("STORAGE_CORRUPT", `Blob ${sha256} ${what}.`);
   }
 
-  async readRange(sha256: string, offset: number, length: number): Promise<Uint8Array | undefined> {
+  async readRange(
+    sha256: string,
+    offset: number,
+    length: number,
+    isRetry = false,
+  ): Promise<Uint8Array | undefined> {
+    if (isRetry) this.dropCache(sha256);
     const read = length === 0 ? this.#read : this.#readCached;
     const head = await this.#readHead(sha256, read);
     if (head === undefined || offset < 0 || offset + length > head.bytes) return undefined;

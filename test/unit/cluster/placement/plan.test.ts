@@ -166,4 +166,7 @@ test("gives a dead owner's partitions to their standby, even while it loads a ch
   const partitions = Array.from({ length: 6 }, () => ({ owner: "a", standbys: ["b"] }));
   const table = plan(members, { version: 1, partitions }, distributed);
   expect(table.partitions.map(({ owner }) => owner).join("")).toBe("bbbbbb");
+  const draining = [{ ...members[0]!, state: "draining" as const }, members[1]!];
+  const other = plan(draining, { version: 1, partitions }, distributed);
+  expect(other.partitions.map(({ owner }) => owner).join("")).toBe("cccccc");
 });

@@ -210,6 +210,15 @@ describe.each([
     expect([await readAll(blobs, sha256), await readAll(blobs, sha256)]).toEqual([messages, 0]);
   });
 
+  test("are loaded again for a retry", async () => {
+    const { blobs, sha256 } = await stored();
+    await readAll(blobs, sha256);
+    const loads = vi.spyOn(JetStreamApi.prototype, "message");
+    onTestFinished(() => loads.mockRestore());
+    await blobs.readRange(sha256, 0, 10, true);
+    expect(loads).toHaveBeenCalled();
+  });
+
   test("are not kept beyond the size of the cache", async () => {
     const { blobs, sha256 } = await stored(bytes / 2);
     await readAll(blobs, sha256);

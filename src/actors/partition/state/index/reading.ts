@@ -26,8 +26,8 @@ export function* readChecked<T>(
   part: BlobPart,
   decode: (bytes: Buffer) => T | undefined,
 ): BlobReading<T> {
-  for (let attempts = 2; attempts > 0; attempts--) {
-    const bytes = yield part;
+  for (const attempt of [part, { ...part, isRetry: true }]) {
+    const bytes = yield attempt;
     const decoded = bytes && decode(bytes);
     if (decoded !== undefined) return decoded;
   }
@@ -94,15 +94,20 @@ function keyOf({ sha256, offset, length }: BlobPart): string {
 }
 
 export interface RangeSource {
-  readRange(sha256: string, offset: number, length: number): Promise<Uint8Array | undefined>;
+  readRange(
+    sha256: string,
+    offset: number,
+    length: number,
+    isRetry?: boolean,
+  ): Promise<Uint8Array | undefined>;
 }
 
 /** Runs a reading outside a partition. Rejects with `Unreadable`. */
 export async function readFrom<T>(blobs: RangeSource, reading: BlobReading<T>): Promise<T> {
   let step = reading.next();
   while (step.done !== true) {
-    const { sha256, offset, length } = step.value;
-    const bytes = await blobs.readRange(sha256, offset, length);
+    const { sha256, offset, length, isRetry } = step.value;
+    const bytes = await blobs.readRange(sha256, offset, length, isRetry);
     step = reading.next(bytes && asBuffer(bytes));
   }
   return step.value;
