@@ -1,13 +1,27 @@
 /** Raises the number of partitions of stored data, for `caxton storage repartition` and `caxton backup restore`. */
 import { EVENT_CONSUMER, StoppedGateway } from "../api/index.ts";
-import { decideRepartition, finishRepartition, shrinkOldLogs } from "../backup/index.ts";
+import {
+  decideRepartition,
+  finishRepartition,
+  openArchive,
+  OWN_TIMELINE,
+  shrinkOldLogs,
+} from "../backup/index.ts";
 import type { Config } from "../base/config/config-schema.ts";
 import { hasCode, invalidConfig } from "../base/errors.ts";
 import { rareNotes } from "../base/progress-notes.ts";
 import { nodeIdentity } from "../actors/log/index.ts";
 import { faultPoint } from "../node/index.ts";
-import { type OpenedStorage, openStorage, partitionsOf, REPARTITION } from "../storage/index.ts";
+import {
+  type OpenedStorage,
+  openStorage,
+  partitionsOf,
+  REPARTITION,
+  type Storage,
+} from "../storage/index.ts";
 import { offlineOptions } from "./offline-options.ts";
+
+const UPLOAD_MS = 10_000;
 
 /** `config` has the present number of partitions, and the limits for the new one. Returns the lines to print. */
 export async function repartition(
@@ -47,7 +61,10 @@ async function decide(
   const from = begun?.plan === undefined ? await partitionsOf(storage) : begun.partitions;
   if (from === partitions) return [`The data has ${partitions} partitions already`];
   if (from > partitions || begun?.plan !== undefined) {
-    const hint = `The number can only be raised. Run the command with --partitions ${from} first, if it was interrupted.`;
+    const hint =
+      from > partitions
+        ? "The number can only be raised."
+        : `Finish the interrupted split first, with --partitions ${from}.`;
     throw invalidConfig({ at: "--partitions", message: `the data has ${from} partitions`, hint });
   }
   const gateway = nats && new StoppedGateway(nats.connection, config.storage.nats);
@@ -58,6 +75,7 @@ async function decide(
     limits: config.limits,
     eventConsumer: gateway && EVENT_CONSUMER,
     isDryRun,
+    archivedUntilMs: () => archivedUntilMs(storage, config),
     isInUse: async () => (await gateway?.isInUse()) === true,
     closeSends: async () => gateway?.closeSends(),
     hasWaitingSends: async (...of) => (await gateway?.hasWaitingSends(...of)) === true,
@@ -68,4 +86,17 @@ async function decide(
   return isDryRun
     ? [`Would split ${what}`, `That needs ${blobBytes} bytes of free space. Changed nothing`]
     : [`Split ${what}`];
+}
+
+/** Counts the seconds as archived that a crash may always cost. Infinity if the server has no archive. */
+async function archivedUntilMs(storage: Storage, { backup, egress }: Config): Promise<number> {
+  const { value: own } = await OWN_TIMELINE.read(storage);
+  if (backup.url === undefined || own === undefined) return Infinity;
+  const archive = await openArchive({ ...backup, egress, url: backup.url });
+  try {
+    const { toMs = 0 } = (await archive.reader(own.timeline).span()) ?? {};
+    return toMs + backup.intervalMs + UPLOAD_MS;
+  } finally {
+    archive.close();
+  }
 }

@@ -5,7 +5,7 @@ import { type Command, Option } from "commander";
 import { checkUnpublished, checkWaiting, UnpublishedTopics } from "../backup/index.ts";
 import { WaitingInStreams } from "../api/index.ts";
 import { loadConfig, readConfig } from "../base/config/config.ts";
-import type { Config } from "../base/config/config-schema.ts";
+import { type Config, PARTITIONS_MAX } from "../base/config/config-schema.ts";
 import { CaxtonError, invalidConfig } from "../base/errors.ts";
 import { VERSION } from "../base/version.ts";
 import { stopRequest } from "../base/stop-request.ts";
@@ -23,6 +23,8 @@ import { repartition } from "./repartition.ts";
 
 export const ENGINES = ["embedded", "jetstream"] as const;
 type Engine = (typeof ENGINES)[number];
+
+const COUNTS = Array.from({ length: Math.log2(PARTITIONS_MAX) }, (_, i) => String(2 << i));
 
 export const DROP_WAITING = new Option(
   "--drop-waiting",
@@ -61,7 +63,11 @@ export function storageCommand(): Command {
     .description(
       "Raise the number of partitions, so that more workers and nodes can share the actors. Stop all nodes first. The actors' history is deleted.",
     )
-    .requiredOption("--partitions <count>", "the new partitions.count, a power of two")
+    .addOption(
+      new Option("--partitions <count>", "the new partitions.count")
+        .choices(COUNTS)
+        .makeOptionMandatory(),
+    )
     .option("--dry-run", "read and check everything, and change nothing")
     .action(raisePartitions);
   for (const each of [copyCommand, serveCommand, repartitionCommand])

@@ -260,6 +260,18 @@ test("refuses what would not survive", async () => {
   await allAsleep([node.server], KEYS.length);
   await node.stop("SIGTERM");
   expect((await repartition(2, 4, ["--dry-run"])).code).toBe(0);
+  expect((await repartition(2, 4)).code).toBe(0);
+  node = await start(4, SLEEPY);
+  const rollback = await runCommand([
+    "--endpoint",
+    node.server.endpoint,
+    "agent",
+    "rollback",
+    "list",
+    "--yes",
+  ]);
+  expect(rollback.stderr).toContain("members are now in several partitions");
+  await node.stop("SIGTERM");
   for (const entry of readdirSync(join(directory, "blobs"), {
     recursive: true,
     withFileTypes: true,
@@ -267,7 +279,7 @@ test("refuses what would not survive", async () => {
     const path = join(entry.parentPath, entry.name);
     if (entry.isFile() && readFileSync(path).toString("latin1", 0, 4) === "CXP1") rmSync(path);
   }
-  expect((await repartition(2, 4)).output).toMatch(
+  expect((await repartition(4, 8)).output).toMatch(
     /default\/list\/k\d+: has missing or damaged data/,
   );
 });
@@ -386,3 +398,25 @@ test.for(["embedded", "cluster"])(
     expect((await node.client.ask("default/notes/b", "list")).text).toBe("notes: KEPT-b");
   },
 );
+
+test("refuses while the archive lacks the end of the log", async () => {
+  const archive = join(testFolder(), "archive");
+  const { start, repartition } = site([`backup.url=${archive}`, "backup.intervalMs=100"]);
+  let node = await start(2);
+  await until(() =>
+    archiveAt(archive)
+      .then(caughtUp)
+      .then(Boolean, () => false),
+  );
+  await node.stop("SIGTERM");
+  const untilMs = Date.now() + 10_200;
+  node = await start(2, [`backup.url=${join(testFolder(), "elsewhere")}`]);
+  await until(() => Date.now() > untilMs);
+  await node.deploy();
+  await node.stop("SIGTERM");
+  expect((await repartition(2, 4)).output).toContain("the archive lacks the end of the log");
+  node = await start(2);
+  await caughtUp(await archiveAt(archive));
+  await node.stop("SIGTERM");
+  expect((await repartition(2, 4)).code).toBe(0);
+});

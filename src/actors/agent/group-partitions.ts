@@ -1,15 +1,20 @@
 /** Checks that the members of each supervision group are in one partition. */
 import type { Finding } from "../../base/errors.ts";
+import {
+  formatAddress,
+  hashAddressText,
+  partitionOf as partitionOfHash,
+} from "../message/address.ts";
 import type { AgentManifest } from "./manifest.ts";
 
 /**
  * Returns a finding for each group whose members are in several partitions. The finding suggests other keys that are in
  * one partition.
  */
-export function groupPartitionFindings(
-  manifest: AgentManifest,
-  partitionOf: (key: string) => number,
-): Finding[] {
+export function groupPartitionFindings(manifest: AgentManifest, partitions: number): Finding[] {
+  const { namespace, name: agent } = manifest;
+  const partitionOf = (key: string): number =>
+    partitionOfHash(hashAddressText(formatAddress({ namespace, agent, key })), partitions);
   return manifest.supervision.groups.flatMap((group, index) => {
     const [first, ...others] = group.members;
     const home = partitionOf(first!);

@@ -301,7 +301,7 @@ export const manifestSchema = z.strictObject({
         defaultText: "as in the previous version; app for a new agent",
       }),
       subscribe: topics(
-        "Topics whose messages the actor `default` gets. `*` matches one word, `>` at the end all that follow.",
+        "Topics whose messages the actor `default` gets. `*` matches one word, `>` at the end all that follow. Needs the JetStream engine.",
       ),
       publish: topics(
         "Events that the agent emits on these topics also go to the topics' subscribers. Patterns as in `subscribe`.",

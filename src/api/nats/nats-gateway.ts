@@ -26,7 +26,7 @@ import { ClientAccess } from "./client-access.ts";
 import { DeadLetters } from "./dead-letters.ts";
 import { eraseStreams } from "./erase-streams.ts";
 import { EventPublisher } from "./event-publisher.ts";
-import { watchHeldMessages } from "./held-messages.ts";
+import { watchBacklogs } from "./backlog-watch.ts";
 import { KnownLetters } from "./known-letters.ts";
 import { untilAnswered } from "./outages.ts";
 import { SendConsumers } from "./send-consumers.ts";
@@ -120,7 +120,7 @@ export async function startNatsGateway(options: NatsGatewayOptions): Promise<Nat
     void options.clients?.check();
   });
   const sendConsumers = new SendConsumers({ ...ports, stream, partitions, stall });
-  const unwatchHeld = watchHeldMessages(kernel, sendConsumers, topicConsumer);
+  const unwatchHeld = watchBacklogs(kernel, sendConsumers, topicConsumer);
   const consumers = [sendConsumers, topicConsumer];
   for (const consumer of consumers) consumer.start();
   void resetOnReconnect(connection, consumers);

@@ -95,15 +95,18 @@ export class SendConsumers implements IngressListener {
   }
 
   /** Returns the time at which the oldest unsettled message of each open partition was stored, or Infinity. */
-  async heldFromMs(): Promise<[partition: number, ms: number][]> {
+  async backlogFromMs(): Promise<[partition: number, ms: number][]> {
     const { stream } = this.ports;
     const state = await stream.state();
-    const heldFrom = async (partition: number): Promise<[number, number]> => {
-      if (state.first > state.last) return [partition, Infinity];
+    const backlogFrom = async (partition: number): Promise<[number, number]> => {
+      if (state.last < Math.max(1, state.first)) return [partition, Infinity];
       const floor = floorIn(state, await this.ingress.position(partition));
-      return [partition, await stream.storedAfterMs(partition, floor)];
+      const storedMs = await stream.storedAfterMs(partition, floor);
+      // A restored message has the time of the restore, and may be much older.
+      const mayBeRestored = storedMs < Infinity && floor < (state.earlier.at(-1)?.upTo ?? 0);
+      return [partition, mayBeRestored ? -Infinity : storedMs];
     };
-    return Promise.all([...this.open].map(heldFrom));
+    return Promise.all([...this.open].map(backlogFrom));
   }
 
   private get isAlone(): boolean {

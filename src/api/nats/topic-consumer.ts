@@ -109,7 +109,7 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
   }
 
   /** Returns the time at which the oldest unsettled message was stored, or Infinity. Also works if another node reads the stream, or none. */
-  async heldFromMs(): Promise<number> {
+  async backlogFromMs(): Promise<number> {
     const { jsm } = this.ports;
     const floor = settledUpTo(await findConsumers(jsm, await jsm.streams.info(this.streamName)));
     return (await firstFrom(jsm, this.streamName, floor + 1))?.time.getTime() ?? Infinity;

@@ -7,7 +7,7 @@ import { sum } from "../../base/collections/long-lists.ts";
 import type { NodeLimits } from "../../base/config/config-schema.ts";
 import { CaxtonError, type Finding, FINDINGS_MAX } from "../../base/errors.ts";
 import { systemScheduler } from "../../base/scheduler.ts";
-import { readFrameHeader } from "../../storage/frame-codec.ts";
+import { type FrameHeader, readFrameHeader } from "../../storage/frame-codec.ts";
 import { LOSS_ACCEPTED_RECORD, type NodeIdentity, type Stores } from "../../storage/index.ts";
 import type { StreamPosition } from "../../actors/contract/index.ts";
 import {
@@ -47,6 +47,8 @@ export interface RepartitionRequest {
   readonly isDryRun: boolean;
   /** Whether sends of NATS clients wait for a partition at this position. */
   hasWaitingSends(partition: number, position: StreamPosition): Promise<boolean>;
+  /** Frames after this time are not in the archive, and would never get there. */
+  archivedUntilMs(): Promise<number>;
   progress(done: number, of: number): void;
 }
 
@@ -62,6 +64,11 @@ export interface PlannedRepartition {
 const START_HINT = "Start the server with its present partitions.count, and stop it again.";
 
 const FULL_SHARE_MAX = 0.8;
+const NOT_ARCHIVED: Finding = {
+  at: "backup.url",
+  message: "the archive lacks the end of the log, so those times could never be restored",
+  hint: "Run the server until 'caxton backup status' is up to date, or leave out backup.url to accept that.",
+};
 const NO_SPACE: Finding = {
   at: "storage.sizeBytesMax",
   message: "leaves the logs too little space for their undelivered events",
@@ -98,6 +105,8 @@ export async function planRepartition(
 
 interface Surveyed extends Survey {
   readonly request: SurveyRequest;
+  /** Undefined if the partition was never opened. */
+  readonly last: FrameHeader | undefined;
   readonly lastFrameNo: number;
 }
 
@@ -166,7 +175,9 @@ class Planner {
     const { stateFrameNo = 0, sha256 } = (await checkpointAsOf(log, partition, lastFrameNo)) ?? {};
     const start = { stateFrameNo, sha256, timeMs: 0 };
     const request = { partition, start, partitions: this.#request.partitions };
-    return { ...(await this.#inspector.first("survey", request)), request, lastFrameNo };
+    const frame = await frameAt(log, partition, lastFrameNo);
+    const last = frame && readFrameHeader(frame);
+    return { ...(await this.#inspector.first("survey", request)), request, lastFrameNo, last };
   }
 
   /** Finds work that only a running server can finish. */
@@ -181,6 +192,9 @@ class Planner {
     const { tombstones } = await new TombstoneStore(this.#stores).read();
     if ([...tombstones].some(([, { pending }]) => pending !== undefined))
       found.push({ at: "erasure", message: "a deletion was interrupted", hint: START_HINT });
+    const untilMs = await this.#request.archivedUntilMs();
+    if (surveys.some(({ last }) => last !== undefined && last.wallMs > untilMs))
+      found.push(NOT_ARCHIVED);
     for (const { partition, stream } of surveys) {
       if (!(await this.#request.hasWaitingSends(partition, stream))) continue;
       found.push({
@@ -195,11 +209,10 @@ class Planner {
 
   /** Yields the obstacles that only show while the actors are read. */
   async *#split(survey: Surveyed, all: readonly Surveyed[]): AsyncGenerator<Finding> {
-    const { partition, request, lastFrameNo } = survey;
-    const last = await frameAt(this.#stores.log, partition, lastFrameNo);
+    const { partition, request, lastFrameNo, last } = survey;
     // The heirs of a partition that was never opened begin empty.
     if (last === undefined) return;
-    const { epoch, payloadCrc } = readFrameHeader(last);
+    const { epoch, payloadCrc } = last;
     const log = { lastFrameNo, lastCrc: payloadCrc, epoch };
     const accepted = all.map(({ cursors }) => new Map(cursors).get(partition) ?? 0);
     const totals = this.#totals;

@@ -67,7 +67,8 @@ function only(timelines: readonly SpannedTimeline[], toMs = Infinity): SpannedTi
   // A timeline that goes on after its end belongs to another server, of which the repartitioned one is a copy.
   const hasEnded = ({ id, span }: SpannedTimeline): boolean =>
     begun.some(
-      ({ parent }) => parent?.isEnd && parent.timeline === id && (span?.toMs ?? 0) <= parent.atMs,
+      ({ parent, span: own }) =>
+        own && parent?.isEnd && parent.timeline === id && (span?.toMs ?? 0) <= parent.atMs,
     );
   const existing = begun.filter((timeline) => !hasEnded(timeline));
   if (existing.length === 1) return existing[0]!;

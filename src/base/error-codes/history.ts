@@ -7,7 +7,7 @@ export const HISTORY_ERRORS = define({
     http: 410,
     retryable: false,
     text: "The history does not reach back that far.",
-    hint: "Choose a later point. To keep more, raise spec.history.keepMs of the agent and retention.logBytesMax, or set backup.url.",
+    hint: "Choose a later point. To keep more, raise spec.history.keepMs of the agent and retention.logBytesMax, or set backup.url. No history reaches before a split of the partitions.",
   },
   TOO_MANY_DELETIONS: {
     grpc: "FAILED_PRECONDITION",

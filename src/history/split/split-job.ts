@@ -3,13 +3,7 @@ import { hash } from "node:crypto";
 import { CaxtonError, type Finding, hasCode } from "../../base/errors.ts";
 import { groupPartitionFindings } from "../../actors/agent/index.ts";
 import type { StreamPosition } from "../../actors/contract/index.ts";
-import {
-  formatAddress,
-  hashAddressText,
-  partitionOf,
-  plainAddress,
-  shortenRequests,
-} from "../../actors/message/index.ts";
+import { plainAddress, shortenRequests } from "../../actors/message/index.ts";
 import {
   type Actor,
   type BlobReading,
@@ -91,10 +85,7 @@ export async function* survey(past: Past, request: SurveyRequest): AsyncGenerato
 function groupObstacles({ agents }: PartitionState, partitions: number): Finding[] {
   return [...agents.values()].flatMap(({ name, revision, newest }) =>
     [revision, newest].flatMap(({ manifest }) => {
-      const { namespace, name: agent } = manifest;
-      const partitionOfKey = (key: string): number =>
-        partitionOf(hashAddressText(formatAddress({ namespace, agent, key })), partitions);
-      const findings = groupPartitionFindings(manifest, partitionOfKey);
+      const findings = groupPartitionFindings(manifest, partitions);
       return findings.map((finding) => ({ ...finding, at: `${name}: ${finding.at}` }));
     }),
   );

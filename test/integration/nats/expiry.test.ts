@@ -2,6 +2,7 @@
 import { jetstream } from "@nats-io/jetstream";
 import { pino } from "pino";
 import { expect, onTestFinished, test } from "vitest";
+import { ignoring } from "../../../src/base/errors.ts";
 import { EVENT_CONSUMER } from "../../../src/api/index.ts";
 import { loadConfig } from "../../../src/base/config/config.ts";
 import { startKernel } from "../../../src/node/start-kernel.ts";
@@ -27,7 +28,8 @@ async function started(partitions: number) {
     directory.remove();
   });
   const { actors, messages } = node.kernel;
-  const actor = (address: string) => actors.get(`default/${address}`).catch(() => undefined);
+  const actor = (address: string) =>
+    actors.get(`default/${address}`).catch(ignoring("ACTOR_NOT_FOUND"));
   const send = (address: string, text: string) =>
     messages.send({ receiver: `default/${address}`, content: bytes(text) });
   return {
@@ -100,7 +102,7 @@ async function idleActor(expireAfterIdleMs: string, expectedConsumer?: string) {
     resetMemory: false,
   });
   await kernel.messages.send({ receiver: "default/adder/a", content: bytes("1") });
-  return () => kernel.actors.get("default/adder/a").catch(() => undefined);
+  return () => kernel.actors.get("default/adder/a").catch(ignoring("ACTOR_NOT_FOUND"));
 }
 
 test("nothing expires before the gateway has started", async () => {

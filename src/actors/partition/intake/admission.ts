@@ -84,10 +84,10 @@ export function refusalOf(
   if (expired !== undefined) return expired;
   // A late event of a socket must not create an actor again that was deleted or has ended, which would bring its key back.
   // An ephemeral actor may only have been lost in a restart, so its agent decides on a `resume`, unless actors have ended.
-  const isRemoved = !share.isEphemeral || share.hasEndedActors;
+  const refusesResume = !share.isEphemeral || share.hasEndedActors;
   if (
     actor === undefined &&
-    (isSocketEnd(event) || (isRemoved && socketEventOf(envelope) === "resume"))
+    (isSocketEnd(event) || (refusesResume && socketEventOf(envelope) === "resume"))
   ) {
     return { code: "SOCKET_EXPIRED", reason: "The actor of the socket does not exist." };
   }

@@ -133,9 +133,10 @@ export class Expiry {
   }
 
   /** Returns the time from which NATS may hold up messages for the agent's actors. */
-  #heldFromMs(share: AgentShare): number {
+  #backlogFromMs(share: AgentShare): number {
     if (this.delivered === undefined || this.#mustFreeMemory(share)) return Infinity;
     const { sendsMs, topicsMs } = this.delivered;
+    // Only the actor `default` gets topic messages, but it often passes them on to the others.
     const isSubscriber = !!share.revision.manifest.subscribe?.length;
     return Math.min(sendsMs.get(this.#host.id) ?? -Infinity, isSubscriber ? topicsMs : Infinity);
   }
@@ -147,7 +148,7 @@ export class Expiry {
     if (!this.#isRunning(share) || (this.#checks.get(share)?.isGrace ?? true)) return -Infinity;
     // A wall clock that is set forward by mistake must not remove all actors.
     const nowMs = Math.min(clock.nowMs(), clock.elapsedMs() + this.#offsetMs);
-    return Math.min(nowMs, this.#heldFromMs(share)) - idleLimitOf(share);
+    return Math.min(nowMs, this.#backlogFromMs(share)) - idleLimitOf(share);
   }
 
   *#check(shares: readonly AgentShare[]): Steps {

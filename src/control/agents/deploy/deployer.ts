@@ -21,7 +21,7 @@ import { invalidManifest } from "../../../base/errors.ts";
 import type { NodeLimits } from "../../../base/config/config-schema.ts";
 import { namedMemoryPages } from "../../../base/config/named-memory.ts";
 import type { RehearsalReport } from "../../../gen/caxton/v1/rehearsal.ts";
-import { BOTH_FEATURE, formatAddress } from "../../../actors/message/index.ts";
+import { BOTH_FEATURE } from "../../../actors/message/index.ts";
 import type { AgentAnnouncer } from "../agent-announcer.ts";
 import type { AgentController } from "../agent-controller.ts";
 import { type AgentRegistry, conflict } from "../agent-registry.ts";
@@ -106,10 +106,7 @@ export class Deployer {
   private compileManifest(request: DeployRequest): AgentManifest {
     const { limits, partitions } = this.ports;
     const manifest = manifestOf(request, limits);
-    const findings = groupPartitionFindings(manifest, (key) => {
-      const { namespace, name } = manifest;
-      return partitions.of(formatAddress({ namespace, agent: name, key }));
-    });
+    const findings = groupPartitionFindings(manifest, partitions.count);
     if (findings.length > 0) throw invalidManifest(findings);
     return manifest;
   }

@@ -4,6 +4,7 @@ import {
   type AgentRecord,
   type AgentRevision,
   fullName,
+  groupPartitionFindings,
   isRolling,
 } from "../../../actors/agent/index.ts";
 import type {
@@ -102,6 +103,7 @@ export class ReleaseAdmin implements ReleaseOperations {
     }
     if (target.revision !== before.revision) {
       checkDurability(registry.revision(before.revision), registry.revision(target.revision));
+      checkGroups(registry.revision(target.revision), this.#ports.partitions.count);
       const isBack = target.revision < before.revision;
       next = switchTo(next, { ...target, deployedAtMs: nowMs }, isBack ? reason : undefined);
     }
@@ -208,6 +210,14 @@ function checkDurability(current: AgentRevision, wanted: AgentRevision): void {
   if (now === then) return;
   const text = `Version ${shortVersion(wanted.version)} is ${then}, and ${current.agent} is ${now} now.`;
   throw new CaxtonError("VERSION_INCOMPATIBLE", text);
+}
+
+/** The version may have been deployed before the partitions were split. */
+function checkGroups({ manifest, version }: AgentRevision, partitions: number): void {
+  const findings = groupPartitionFindings(manifest, partitions);
+  if (findings.length === 0) return;
+  const text = `Version ${shortVersion(version)} has a supervision group whose members are now in several partitions.`;
+  throw new CaxtonError("VERSION_INCOMPATIBLE", text, { findings });
 }
 
 function noRollout(record: AgentRecord): CaxtonError {

@@ -321,19 +321,16 @@ describe("groupPartitionFindings", () => {
       `${MINIMAL}spec: {supervision: {groups: [{name: g, strategy: one_for_all, members: [${members}]}]}}`,
       limits,
     );
-  /** A key's partition follows from its length. */
-  const byLength = (key: string): number => key.length % 4;
-
   test("accepts members in one partition", () => {
-    expect(groupPartitionFindings(group("a, b, abcde"), byLength)).toEqual([]);
+    expect(groupPartitionFindings(group("a, e, i"), 4)).toEqual([]);
   });
 
   test("reports members in other partitions, with keys that would work", () => {
-    expect(groupPartitionFindings(group("abcd, ab, xyzw"), byLength)).toEqual([
+    expect(groupPartitionFindings(group("a, b, e"), 4)).toEqual([
       {
         at: "spec.supervision.groups.0.members",
-        message: 'the members of "g" must be in one partition: "abcd" in 0, "ab" in 2, "xyzw" in 0',
-        hint: 'Keys in partition 0: "ab-1" for "ab".',
+        message: 'the members of "g" must be in one partition: "a" in 1, "b" in 0, "e" in 1',
+        hint: 'Keys in partition 1: "b-4" for "b".',
       },
     ]);
   });

@@ -73,5 +73,8 @@ test("takes the timeline with more partitions, unless the one that it has left g
   });
   expect(chosen([original, leftAt(6500)])).toBe("split 9000");
   expect(chosen([original, leftAt(6500)], 5000)).toBe("original 5000");
+  expect(chosen([original, { ...leftAt(6500), span: undefined }])).toMatch(
+    /^RESTORE_TIMELINE_NEEDED/,
+  );
   expect(chosen([original, leftAt(4000)])).toMatch(/^RESTORE_TIMELINE_NEEDED/);
 });

@@ -13,10 +13,10 @@ import type { TopicConsumer } from "./topic-consumer.ts";
 const CHECK_MS = 2000;
 
 /** Returns the function that ends the checks. */
-export function watchHeldMessages(
+export function watchBacklogs(
   { agents, tasks }: Pick<ApiContext["kernel"], "agents" | "tasks">,
-  sends: Pick<SendConsumers, "heldFromMs" | "ingress">,
-  topics: Pick<TopicConsumer, "heldFromMs">,
+  sends: Pick<SendConsumers, "backlogFromMs" | "ingress">,
+  topics: Pick<TopicConsumer, "backlogFromMs">,
 ): () => Promise<unknown> {
   let times = NOTHING_DELIVERED;
   const report = (changed: Partial<DeliveredTimes>): void => {
@@ -29,13 +29,13 @@ export function watchHeldMessages(
   const checkSends = async (): Promise<void> => {
     if (expiring().length === 0) return;
     const nowMs = Date.now();
-    const held = await sends.heldFromMs().catch(rethrow);
+    const held = await sends.backlogFromMs().catch(rethrow);
     report({ sendsMs: new Map(held.map(([partition, ms]) => [partition, Math.min(nowMs, ms)])) });
   };
   const checkTopics = async (): Promise<void> => {
     if (!expiring().some(({ subscribe }) => subscribe?.length)) return;
     const nowMs = Date.now();
-    report({ topicsMs: Math.min(nowMs, await topics.heldFromMs().catch(rethrow)) });
+    report({ topicsMs: Math.min(nowMs, await topics.backlogFromMs().catch(rethrow)) });
   };
   report({});
   const endTasks = [
