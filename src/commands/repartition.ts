@@ -88,7 +88,7 @@ async function decide(
     : [`Split ${what}`];
 }
 
-/** Counts the seconds as archived that a crash may always cost. Infinity if the server has no archive. */
+/** Returns the archive's end plus the lag that a crash may always lose. Infinity if the server has no archive. */
 async function archivedUntilMs(storage: Storage, { backup, egress }: Config): Promise<number> {
   const { value: own } = await OWN_TIMELINE.read(storage);
   if (backup.url === undefined || own === undefined) return Infinity;

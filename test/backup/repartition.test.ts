@@ -1,5 +1,5 @@
 /** `caxton storage repartition` on the data of real servers. */
-import { readdirSync, readFileSync, rmSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -409,14 +409,15 @@ test("refuses while the archive lacks the end of the log", async () => {
       .then(Boolean, () => false),
   );
   await node.stop("SIGTERM");
-  const untilMs = Date.now() + 10_200;
-  node = await start(2, [`backup.url=${join(testFolder(), "elsewhere")}`]);
-  await until(() => Date.now() > untilMs);
-  await node.deploy();
-  await node.stop("SIGTERM");
+  rmSync(archive, { recursive: true });
+  mkdirSync(archive);
   expect((await repartition(2, 4)).output).toContain("the archive lacks the end of the log");
   node = await start(2);
-  await caughtUp(await archiveAt(archive));
+  await until(() =>
+    archiveAt(archive)
+      .then(caughtUp)
+      .then(Boolean, () => false),
+  );
   await node.stop("SIGTERM");
   expect((await repartition(2, 4)).code).toBe(0);
 });

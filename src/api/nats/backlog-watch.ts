@@ -29,8 +29,10 @@ export function watchBacklogs(
   const checkSends = async (): Promise<void> => {
     if (expiring().length === 0) return;
     const nowMs = Date.now();
-    const held = await sends.backlogFromMs().catch(rethrow);
-    report({ sendsMs: new Map(held.map(([partition, ms]) => [partition, Math.min(nowMs, ms)])) });
+    const backlogs = await sends.backlogFromMs().catch(rethrow);
+    report({
+      sendsMs: new Map(backlogs.map(([partition, ms]) => [partition, Math.min(nowMs, ms)])),
+    });
   };
   const checkTopics = async (): Promise<void> => {
     if (!expiring().some(({ subscribe }) => subscribe?.length)) return;

@@ -120,7 +120,7 @@ export async function startNatsGateway(options: NatsGatewayOptions): Promise<Nat
     void options.clients?.check();
   });
   const sendConsumers = new SendConsumers({ ...ports, stream, partitions, stall });
-  const unwatchHeld = watchBacklogs(kernel, sendConsumers, topicConsumer);
+  const unwatchBacklogs = watchBacklogs(kernel, sendConsumers, topicConsumer);
   const consumers = [sendConsumers, topicConsumer];
   for (const consumer of consumers) consumer.start();
   void resetOnReconnect(connection, consumers);
@@ -131,7 +131,7 @@ export async function startNatsGateway(options: NatsGatewayOptions): Promise<Nat
       await stopEvents();
       await Promise.all([
         stopRequests(),
-        unwatchHeld(),
+        unwatchBacklogs(),
         deadLetters.stop(),
         ...consumers.map((each) => each.stop()),
       ]);

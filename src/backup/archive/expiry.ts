@@ -132,11 +132,11 @@ class TimelineExpiry {
     const kept = bases.filter(({ atMs }) => atMs >= anchor.atMs);
     const heads = await mapAhead(expired, ({ name }) => this.#readable<BaseHead>(name));
     const holders = expired.filter((_, i) => heads[i]?.revisions !== undefined);
-    const backlogFromMs =
+    const heldFromMs =
       [...holders, anchor].findLast(({ atMs }) => atMs <= revisionsFromMs)?.atMs ?? 0;
     const used = new Set([
       ...(await index.open<BaseHead>(anchor.name)).head.blobs,
-      ...heads.flatMap((head, i) => (expired[i]!.atMs >= backlogFromMs && head?.blobs) || []),
+      ...heads.flatMap((head, i) => (expired[i]!.atMs >= heldFromMs && head?.blobs) || []),
     ]);
     const unused = new Set(heads.flatMap((head) => head?.blobs ?? [])).difference(used);
     // Normally a blob that only expired backups reference is garbage, because checkpoints never reuse a snapshot blob that they dropped.
@@ -161,7 +161,7 @@ class TimelineExpiry {
     const parts = basePartsFolder(anchor.track);
     for (const { atMs } of expired) await this.#deleteAll(parts, stamp(atMs));
     for (const [i, name] of announced.entries()) {
-      if (expired[i]!.atMs < backlogFromMs) await this.#delete(name);
+      if (expired[i]!.atMs < heldFromMs) await this.#delete(name);
     }
   }
 

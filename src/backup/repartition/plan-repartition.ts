@@ -192,7 +192,11 @@ class Planner {
     const { tombstones } = await new TombstoneStore(this.#stores).read();
     if ([...tombstones].some(([, { pending }]) => pending !== undefined))
       found.push({ at: "erasure", message: "a deletion was interrupted", hint: START_HINT });
-    const untilMs = await this.#request.archivedUntilMs();
+    const untilMs = await this.#request.archivedUntilMs().catch((error: unknown) => {
+      if (!(error instanceof CaxtonError)) throw error;
+      found.push({ ...NOT_ARCHIVED, message: `the archive can't be read: ${error.message}` });
+      return Infinity;
+    });
     if (surveys.some(({ last }) => last !== undefined && last.wallMs > untilMs))
       found.push(NOT_ARCHIVED);
     for (const { partition, stream } of surveys) {

@@ -34,8 +34,8 @@ export function servedSource(ports: Pick<PastPorts, "source" | "bounds">): Serve
     readRanges: async (partition, ranges) =>
       (await source.log.readRanges(partition, ranges)).map(own),
     blob: async (sha256) => copyableBlob(await source.blobs.get(sha256)),
-    blobRange: async (sha256, offset, length) => {
-      const bytes = await source.blobs.readRange(sha256, offset, length);
+    blobRange: async (...range) => {
+      const bytes = await source.blobs.readRange(...range);
       return bytes && own(bytes);
     },
   };
@@ -51,7 +51,7 @@ export function remoteSource(main: ThreadCalls<ServedSource>): PastSource {
     },
     blobs: {
       get: (sha256) => main.call("blob", [sha256]),
-      readRange: (sha256, offset, length) => main.call("blobRange", [sha256, offset, length]),
+      readRange: (...range) => main.call("blobRange", range),
     },
   };
 }

@@ -78,7 +78,7 @@ export async function growLayout(
   // Frees the space for the new logs. If an old log is too large, this fails while the streams still open with the old number.
   for (const wanted of all) {
     const info = await api.streamInfoIfAny(wanted.name);
-    const fix = `Raise storage.sizeBytesMax. If 'caxton storage repartition --partitions ${partitions}' was interrupted, running it with the old partitions.count may do.`;
+    const fix = `Raise storage.sizeBytesMax. If 'caxton storage repartition --partitions ${partitions}' was interrupted, run it again with the old partitions.count, which trims the logs.`;
     if (info !== undefined) await resize(api, info, wanted, options, fix);
   }
   for (const wanted of all) {

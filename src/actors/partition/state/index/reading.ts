@@ -89,8 +89,8 @@ export class Readings {
   }
 }
 
-function keyOf({ sha256, offset, length }: BlobPart): string {
-  return `${offset} ${length} ${sha256}`;
+function keyOf({ sha256, offset, length, isRetry = false }: BlobPart): string {
+  return `${offset} ${length} ${sha256} ${isRetry}`;
 }
 
 export interface RangeSource {
