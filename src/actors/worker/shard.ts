@@ -430,7 +430,10 @@ export class Shard {
     let hasWork = this.replayer.hasWork;
     for (const hosted of this.partitions.values()) {
       const { processor, images, checkpointer, stream, upkeep, phase } = hosted;
+      const { stateFrameNo } = processor.frames;
       if (phase !== "recovered" && phase !== "opening") checkpointer.step();
+      // A checkpoint that begins can write entries, and then waits until a round has sealed them.
+      hasWork ||= processor.frames.stateFrameNo > stateFrameNo;
       if (processor.rehearsals.step()) hasWork = true;
       for (const actor of processor.turns.takeReplays()) {
         this.replayer.request({ processor, images, actor });
