@@ -217,6 +217,7 @@ export class Guest {
       },
       emit: (topic: number, topicBytes: number, at: number, bytes: number) =>
         void this.calls.push(`emit ${text(topic, topicBytes)} ${text(at, bytes)}`),
+      destroy: () => void this.calls.push("destroy"),
       timer_set: setTimer,
       timer_set64: setTimer,
       timer_cancel: (id: bigint) => void this.calls.push(`cancel ${id}`),

@@ -146,7 +146,7 @@ test("a panic in Go tells its text and place", async () => {
   const manifest = { apiVersion: "caxton/v1", kind: "Agent", metadata: { name: "probe-go" } };
   const source = { kind: "module", bytes: fixture("probe-go") } as const;
   await kernel.agents.deploy({ manifest: JSON.stringify(manifest), source, resetMemory: false });
-  const reason = /panic: trap\n[^]*agent\.go:252/;
+  const reason = /panic: trap\n[^]*agent\.go:254/;
   await expect(ask("default/probe-go/1", "trap")).rejects.toThrow(reason);
 });
 

@@ -205,6 +205,9 @@ describe("the paths", () => {
     expect(reverted.json).toMatchObject({ duplicate: false, effects: [] });
     const forked = await call("POST", `${actor}:fork`, { key: "forked" });
     expect(forked.json["actor"]).toMatchObject({ address: "default/probe/forked" });
+    const forks = { namespace: "default", agent: "probe", keyPrefix: "fork" };
+    const deleted = await call("POST", "/api/v1/actors:delete", forks);
+    expect(deleted.json).toMatchObject({ addresses: ["default/probe/forked"] });
     expect(await call("DELETE", actor)).toMatchObject({ status: 200 });
     const rare = "/api/v1/schedules/default/echo/rare";
     for (const verb of ["pause", "resume", "trigger"]) await call("POST", `${rare}:${verb}`);

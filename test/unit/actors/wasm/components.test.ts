@@ -151,7 +151,7 @@ describe("refused is", () => {
     expect(messagesOf(appended(one(8, [0x0c])))).toEqual([expect.stringMatching(/async/)]);
     const lifted = Buffer.from(probe);
     // The last canonical definition lifts `handle`: its option of the memory becomes two, `async` and UTF-8.
-    const at = lifted.lastIndexOf(Buffer.from([0x00, 0x00, 0x27]));
+    const at = lifted.lastIndexOf(Buffer.from([0x00, 0x00, 0x28]));
     expect(at).toBeGreaterThan(0);
     const option = lifted.indexOf(Buffer.from([0x03, 0x00]), at);
     lifted.set([0x06, 0x00], option);
