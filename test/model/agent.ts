@@ -39,6 +39,7 @@ async function add(item, ctx) {
 }
 export async function onMessage(message, ctx) {
   const item = message.headers["x-item"] ?? message.text;
+  if (item === "destroy") return ctx.destroy();
   if (item !== "") await add(item, ctx);
   if (message.headers["x-item"] === undefined) return items;
   const left = [...items];

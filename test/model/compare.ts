@@ -14,7 +14,7 @@ export interface Compared {
   readonly page: Page | undefined;
   /** Numbers of the versions, by their hashes. */
   readonly versions: ReadonlyMap<string, number>;
-  /** The stable version and the canary from before the operation. */
+  /** The versions that were stable or the canary before or during the operation. */
   readonly earlier: readonly (number | undefined)[];
   /** Whether a node with a lower limit may have evicted dead letters. */
   readonly mayEvict: boolean;

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect } from "vitest";
 import { type CaxtonClient, connect } from "../../sdk/client-ts/index.ts";
-import { restore } from "../backup/restore-support.ts";
+import { restore, startOffline } from "../backup/restore-support.ts";
 import { runCommand } from "../support/command-line.ts";
 import { type NatsServer, startNatsServer } from "../support/nats-servers.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";
@@ -12,6 +12,7 @@ import { until } from "../support/until.ts";
 import { LIMITS, type Limits } from "./operations.ts";
 
 const ERROR_LEVEL = 50;
+const PARTITIONS_MAX = 16;
 
 interface Node {
   readonly server: ServerProcess;
@@ -27,6 +28,7 @@ export class Nodes {
   #nats: NatsServer | undefined;
   /** Counts the restores. Each gets new folders. */
   #generation = 0;
+  #partitions = 4;
   #backups = 0;
   #called = 0;
 
@@ -67,8 +69,10 @@ export class Nodes {
   }
 
   get #storageSets(): string[] {
-    if (this.#nats === undefined) return [];
+    const partitions = `partitions.count=${this.#partitions}`;
+    if (this.#nats === undefined) return [partitions];
     return [
+      partitions,
       "storage.engine=jetstream",
       `storage.nats.servers=${this.#nats.url}`,
       "cluster.enabled=true",
@@ -106,10 +110,10 @@ export class Nodes {
     });
   }
 
-  async kill(index: number): Promise<void> {
+  async kill(index: number, signal: NodeJS.Signals = "SIGKILL"): Promise<void> {
     const { server, client } = this.#running.get(index)!;
     this.#running.delete(index);
-    await server.kill("SIGKILL");
+    await server.kill(signal);
     client.close();
   }
 
@@ -117,6 +121,23 @@ export class Nodes {
     await Promise.all([...this.#running.keys()].map((index) => this.kill(index)));
     await this.#nats?.dispose();
     this.#nats = undefined;
+  }
+
+  get canSplit(): boolean {
+    return this.#partitions < PARTITIONS_MAX;
+  }
+
+  /** Doubles the partitions. The restore of an earlier backup then splits that too. */
+  async split(): Promise<void> {
+    // The lease of a killed node would lock the storage of a cluster.
+    const signal = this.count > 1 ? "SIGTERM" : "SIGKILL";
+    await Promise.all([...this.#running.keys()].map((index) => this.kill(index, signal)));
+    const sets = [...this.#storageSets, `storage.directory=${this.#directoryOf(0)}`];
+    this.#partitions *= 2;
+    const args = ["storage", "repartition", "--partitions", String(this.#partitions)];
+    const { code, output } = await startOffline(args, sets).finished;
+    expect(code, output).toBe(0);
+    await this.startAll();
   }
 
   /** Resolves with the file. */

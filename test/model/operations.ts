@@ -35,11 +35,13 @@ export type Operation =
   | { kind: "retry"; index: number }
   /** `back` counts the operations that gave the actor messages, from the newest. */
   | { kind: "revert" | "fork"; key: string; back: number }
-  | { kind: "delete"; key: string }
+  /** As a prefix, the key also matches the actor's forks. */
+  | { kind: "delete"; key: string; isPrefix?: boolean }
+  | { kind: "destroy"; key: string }
   | { kind: "rollback"; restores: boolean }
   | { kind: "quota"; isSet: boolean }
   | { kind: "deploy" | "rollout" | "promote" | "abort" | "suspend" | "resume" }
-  | { kind: "backup" | "restore" };
+  | { kind: "backup" | "restore" | "expire" | "split" };
 
 /** Makes the next operations of one feature. */
 type Feature = () => Operation[];
@@ -70,7 +72,9 @@ export function operationsOf(seed: number, length: number): Operation[] {
     () => [{ kind: "retry", index: random.below(2) }],
     () => [{ kind: "kill", ...batch(), node: random.below(3), limits: limits() }],
     () => [{ kind: pick(["revert", "fork"] as const), key: key(), back: random.below(4) }],
-    () => [{ kind: "delete", key: key() }],
+    () => [{ kind: "delete", key: key(), isPrefix: toss() }],
+    () => [random.chance(0.8) ? { kind: "destroy", key: key() } : { kind: "expire" }],
+    () => [{ kind: "split" }],
     () => (toss() ? [pick([deploy, rollback()])] : [deploy, ...some(random.below(3)), rollback()]),
     () => [
       { kind: "rollout" },

@@ -19,6 +19,7 @@ import type { Batch, Operation } from "./operations.ts";
 import { Page } from "./page.ts";
 
 const ACTORS_MAX = 2;
+const EXPIRY_MS = 1000;
 /** Time for which the server may differ from the model after an operation. */
 const WAIT_MS_MAX = 60_000;
 /** Further time after which an operation counts as hanging. */
@@ -32,6 +33,7 @@ const WHILE_SUSPENDED = new Set([
   "resume",
   "backup",
   "restore",
+  "split",
 ]);
 
 export interface Failure {
@@ -80,6 +82,7 @@ class Run {
   #backup: { file: string; model: Model } | undefined;
   #count = 0;
   #mayEvict = false;
+  #earlier: (number | undefined)[] = [];
   /** Stays true until all nodes have started again, because they learn a little later that a quota has ended. */
   #hadQuota = false;
 
@@ -101,7 +104,7 @@ class Run {
     if (this.#model.isSuspended && !WHILE_SUSPENDED.has(operation.kind)) return;
     const nodes = this.#nodes;
     this.#mayEvict = nodes.hasAny("few dead letters");
-    const earlier = [this.#model.stable, this.#model.canary];
+    const earlier = (this.#earlier = [this.#model.stable, this.#model.canary]);
     await this.#apply(operation);
     const [model, page] = [this.#model, this.#page];
     // A page connects again when its actor is gone.
@@ -147,7 +150,13 @@ class Run {
       case "fork":
         return this.#copy(operation.kind, operation.key, operation.back);
       case "delete":
-        return this.#delete(operation.key);
+        return this.#delete(operation.key, operation.isPrefix);
+      case "destroy":
+        return this.#destroy(operation.key);
+      case "expire":
+        return this.#expire();
+      case "split":
+        return this.#split();
       case "deploy":
         return this.#deploy({});
       case "rollout":
@@ -251,7 +260,8 @@ class Run {
     if (letter === undefined) return;
     const { id } = (await lettersOf(this.#client)).find(({ item }) => item === letter.item)!;
     try {
-      await this.#client.deadLetters.retryDeadLetter({ id });
+      const retried = this.#client.deadLetters.retryDeadLetter({ id });
+      if (!(await this.#isAdmitted(letter.key, retried))) return;
     } catch (error) {
       if (failedWith(error, "SOCKET_EXPIRED") && letter.isOfSocket) return;
       throw error;
@@ -304,13 +314,21 @@ class Run {
 
   // --- Operators ---
 
-  async #deploy(upgrade: object): Promise<void> {
+  async #split(): Promise<void> {
+    if (!this.#nodes.canSplit) return;
+    for (const actor of this.#model.actors.values()) actor.past = [];
+    this.#hadQuota = this.#model.hasQuota;
+    this.#page?.expectReset();
+    await this.#nodes.split();
+  }
+
+  async #deploy(upgrade: object, spec: object = {}): Promise<void> {
     const model = this.#model;
     if (model.canary !== undefined) return;
     const version = this.#versions.size + 1;
     const value = { language: "typescript", files: { "index.ts": sourceOf(version) } };
     const { agent, rollout } = await this.#client.deploy({
-      manifest: manifest(AGENT.name, JSON.stringify({ ...SPEC, upgrade })),
+      manifest: manifest(AGENT.name, JSON.stringify({ ...SPEC, ...spec, upgrade })),
       source: { $case: "bundle", value },
     });
     this.#versions.set(rollout?.version ?? agent!.version, version);
@@ -364,13 +382,42 @@ class Run {
     actors.set(copy, { items: past.items, version, past: actors.get(copy)?.past ?? [] });
   }
 
-  async #delete(key: string): Promise<void> {
+  async #delete(key: string, isPrefix = false): Promise<void> {
     const model = this.#model;
-    if (!model.actors.delete(key)) return;
+    if (!model.actors.has(key)) return;
+    const keys = isPrefix ? [...model.actors.keys()].filter((each) => each.startsWith(key)) : [key];
+    for (const each of keys) model.actors.delete(each);
     if (key === ROOM && this.#mayRefuse(ROOM)) this.#closePage();
     if (key === ROOM) this.#page?.expectReset();
-    await this.#client.actors.deleteActor({ address: addressOf(key) });
-    model.deadLetters = model.deadLetters.filter((letter) => letter.key !== key);
+    const { actors } = this.#client;
+    if (isPrefix) {
+      const scope = { namespace: AGENT.namespace, agent: AGENT.name, keyPrefix: key };
+      const { addresses } = await actors.deleteActors(scope);
+      expect(addresses.map(keyOf).sort()).toEqual(keys.sort());
+    } else await actors.deleteActor({ address: addressOf(key) });
+    model.deadLetters = model.deadLetters.filter((letter) => !keys.includes(letter.key));
+  }
+
+  /** The actor's dead letters stay. */
+  async #destroy(key: string): Promise<void> {
+    if (!this.#model.actors.delete(key)) return;
+    if (key === ROOM) this.#closePage();
+    await this.#client.ask(addressOf(key), "destroy");
+  }
+
+  /** Deploys a version with expiry, and takes it back when only the room with its socket is left. */
+  async #expire(): Promise<void> {
+    const { actors, canary } = this.#model;
+    if (canary !== undefined) return;
+    // The room may still wait for the socket of a page that was closed while no node ran.
+    if (this.#page === undefined) await this.#destroy(ROOM);
+    await this.#deploy({}, { expireAfterIdleMs: EXPIRY_MS });
+    this.#earlier.push(this.#model.stable);
+    for (const key of actors.keys()) if (key !== ROOM) actors.delete(key);
+    const listed = async (): Promise<string[]> =>
+      (await this.#client.actors.listActors({})).actors.map(({ address }) => keyOf(address));
+    await expectSoon(listed, [...actors.keys()], this.#waitMsMax);
+    await this.#rollBack(false);
   }
 
   async #setQuota(isSet: boolean): Promise<void> {

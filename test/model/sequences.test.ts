@@ -19,6 +19,8 @@ const ALL: Operation[] = [
   { kind: "send", key: "a", isFlaky: true },
   { kind: "backup" },
   { kind: "suspend" },
+  { kind: "send", key: "c" },
+  { kind: "split" },
   { kind: "retry", index: 0 },
   { kind: "kill", keys: ["b", ROOM, "b"], node: 1, limits: "few dead letters" },
   { kind: "resume" },
@@ -30,6 +32,11 @@ const ALL: Operation[] = [
   { kind: "restore" },
   { kind: "deploy" },
   { kind: "stream", key: "b" },
+  { kind: "fork", key: "b", back: 0 },
+  { kind: "delete", key: "b", isPrefix: true },
+  { kind: "destroy", key: "a" },
+  { kind: "retry", index: 0 },
+  { kind: "expire" },
   { kind: "delete", key: ROOM },
 ];
 
