@@ -88,10 +88,11 @@ async function decide(
     : [`Split ${what}`];
 }
 
-/** Returns the archive's end plus the lag that a crash may always lose. Infinity if the server has no archive. */
+/** Returns the archive's end plus the tolerated upload lag. Infinity if the server has no archive. */
 async function archivedUntilMs(storage: Storage, { backup, egress }: Config): Promise<number> {
+  if (backup.url === undefined) return Infinity;
   const { value: own } = await OWN_TIMELINE.read(storage);
-  if (backup.url === undefined || own === undefined) return Infinity;
+  if (own === undefined) return Infinity;
   const archive = await openArchive({ ...backup, egress, url: backup.url });
   try {
     const { toMs = 0 } = (await archive.reader(own.timeline).span()) ?? {};

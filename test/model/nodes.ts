@@ -127,7 +127,7 @@ export class Nodes {
     return this.#partitions < PARTITIONS_MAX;
   }
 
-  /** Doubles the partitions. The restore of an earlier backup then splits that too. */
+  /** Doubles the partitions. A later restore splits a backup that has fewer. */
   async split(): Promise<void> {
     // The lease of a killed node would lock the storage of a cluster.
     const signal = this.count > 1 ? "SIGTERM" : "SIGKILL";

@@ -384,8 +384,10 @@ class Run {
 
   async #delete(key: string, isPrefix = false): Promise<void> {
     const model = this.#model;
-    if (!model.actors.has(key)) return;
     const keys = isPrefix ? [...model.actors.keys()].filter((each) => each.startsWith(key)) : [key];
+    // An actor that has ended may have left dead letters.
+    const isKnown = model.actors.has(key) || model.deadLetters.some((each) => each.key === key);
+    if (!isPrefix && !isKnown) return;
     for (const each of keys) model.actors.delete(each);
     if (key === ROOM && this.#mayRefuse(ROOM)) this.#closePage();
     if (key === ROOM) this.#page?.expectReset();
@@ -405,7 +407,7 @@ class Run {
     await this.#client.ask(addressOf(key), "destroy");
   }
 
-  /** Deploys a version with expiry, and takes it back when only the room with its socket is left. */
+  /** Deploys a version with expiry, and rolls it back when only the room with its socket is left. */
   async #expire(): Promise<void> {
     const { actors, canary } = this.#model;
     if (canary !== undefined) return;

@@ -24,6 +24,9 @@ const ALL: Operation[] = [
   { kind: "retry", index: 0 },
   { kind: "kill", keys: ["b", ROOM, "b"], node: 1, limits: "few dead letters" },
   { kind: "resume" },
+  // The split has deleted the history, which a fork and a revert need.
+  { kind: "batch", keys: ["a", ROOM] },
+  { kind: "batch", keys: ["a", ROOM] },
   { kind: "fork", key: "a", back: 1 },
   { kind: "rollback", restores: true },
   { kind: "revert", key: ROOM, back: 1 },
@@ -37,6 +40,7 @@ const ALL: Operation[] = [
   { kind: "destroy", key: "a" },
   { kind: "retry", index: 0 },
   { kind: "expire" },
+  { kind: "delete", key: "a" },
   { kind: "delete", key: ROOM },
 ];
 

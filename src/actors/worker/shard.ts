@@ -430,10 +430,11 @@ export class Shard {
     let hasWork = this.replayer.hasWork;
     for (const hosted of this.partitions.values()) {
       const { processor, images, checkpointer, stream, upkeep, phase } = hosted;
-      const { stateFrameNo } = processor.frames;
+      const { frames } = processor;
+      const { stateFrameNo, isQuiescing } = frames;
       if (phase !== "recovered" && phase !== "opening") checkpointer.step();
-      // A checkpoint that begins can write entries, and then waits until a round has sealed them.
-      hasWork ||= processor.frames.stateFrameNo > stateFrameNo;
+      // Only another round seals the entries that this step has written, or has begun to wait for.
+      hasWork ||= frames.stateFrameNo > stateFrameNo || (frames.isQuiescing && !isQuiescing);
       if (processor.rehearsals.step()) hasWork = true;
       for (const actor of processor.turns.takeReplays()) {
         this.replayer.request({ processor, images, actor });

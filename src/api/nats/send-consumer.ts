@@ -26,6 +26,7 @@ import { headersIfValid, messageIdIn, sizeOf } from "./envelope-headers.ts";
 import type { KnownLetters } from "./known-letters.ts";
 import { isPositionIn, type SendStream, type SendStreamState } from "./send-stream.ts";
 import { type ConsumerPorts, StreamConsumer } from "./stream-consumer.ts";
+import { restoredUpTo } from "./streams.ts";
 
 export interface SendConsumerPorts extends ConsumerPorts {
   readonly stream: SendStream;
@@ -220,7 +221,7 @@ export class SendConsumer extends StreamConsumer<SendConsumerPorts> {
   private async startOffset(partitions: readonly number[]): Promise<number> {
     const state = await this.ports.stream.state();
     this.idPrefix = `nats-${state.incarnation.toString(16)}-`;
-    this.restoredUpTo = state.earlier.at(-1)?.upTo ?? 0;
+    this.restoredUpTo = restoredUpTo(state);
     const starts = partitions.map((partition) => this.startOf(partition, state));
     const start = minOf(await Promise.all(starts));
     if (Math.max(start, state.first) <= state.last) await this.ports.knownLetters.refresh();

@@ -16,6 +16,7 @@ import { type AdmissionPorts, admitSend } from "./admit-send.ts";
 import { rethrow } from "./outages.ts";
 import { SendConsumer, type SendConsumerPorts } from "./send-consumer.ts";
 import { isPositionIn, type SendStreamState } from "./send-stream.ts";
+import { restoredUpTo } from "./streams.ts";
 
 export interface SendConsumersPorts
   extends Omit<SendConsumerPorts, "ingress" | "admit">, AdmissionPorts {
@@ -102,8 +103,7 @@ export class SendConsumers implements IngressListener {
       if (state.last < Math.max(1, state.first)) return [partition, Infinity];
       const floor = floorIn(state, await this.ingress.position(partition));
       const storedMs = await stream.storedAfterMs(partition, floor);
-      // A restored message has the time of the restore, and may be much older.
-      const mayBeRestored = storedMs < Infinity && floor < (state.earlier.at(-1)?.upTo ?? 0);
+      const mayBeRestored = storedMs < Infinity && floor < restoredUpTo(state);
       return [partition, mayBeRestored ? -Infinity : storedMs];
     };
     return Promise.all([...this.open].map(backlogFrom));

@@ -97,6 +97,11 @@ export function originOf({ created, config: { name, metadata = {} } }: StreamInf
   };
 }
 
+/** Returns the sequence of the last message that a restore has put into the stream, or 0. Such messages have the time of the restore. */
+export function restoredUpTo({ earlier }: Pick<StreamOrigin, "earlier">): number {
+  return earlier.at(-1)?.upTo ?? 0;
+}
+
 /** An operator may remove the limit while the node runs. NATS then reports -1. */
 export function bytesMaxOf({ config }: StreamInfo): number {
   return config.max_bytes > 0 ? config.max_bytes : Infinity;

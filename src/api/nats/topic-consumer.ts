@@ -30,7 +30,7 @@ import { sizeOf } from "./envelope-headers.ts";
 import type { KnownLetters } from "./known-letters.ts";
 import { rethrow } from "./outages.ts";
 import { type ConsumerPorts, StreamConsumer } from "./stream-consumer.ts";
-import { firstFrom, originOf } from "./streams.ts";
+import { firstFrom, originOf, restoredUpTo } from "./streams.ts";
 import type { TopicOverflow } from "./topic-overflow.ts";
 import { TopicProgress } from "./topic-progress.ts";
 import {
@@ -108,17 +108,14 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
     this.reset();
   }
 
-  /** Returns the time at which the oldest unsettled message was stored, or Infinity. Also works if another node reads the stream, or none. */
+  /** Returns the time at which the oldest unsettled message was stored: Infinity if there is none, and -Infinity if it was restored. Also works if another node reads the stream, or none. */
   async backlogFromMs(): Promise<number> {
     const { jsm } = this.ports;
     const info = await jsm.streams.info(this.streamName);
     const floor = settledUpTo(await findConsumers(jsm, info));
     const oldest = await firstFrom(jsm, this.streamName, floor + 1);
     if (oldest === null) return Infinity;
-    // A restored message has the time of the restore, and may be much older.
-    return oldest.seq <= (originOf(info).earlier.at(-1)?.upTo ?? 0)
-      ? -Infinity
-      : oldest.time.getTime();
+    return oldest.seq <= restoredUpTo(originOf(info)) ? -Infinity : oldest.time.getTime();
   }
 
   protected override isNeeded(): boolean {

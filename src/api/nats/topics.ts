@@ -34,7 +34,7 @@ import {
 import type { DeliveryOutcome } from "./delivery-lanes.ts";
 import type { KnownLetters } from "./known-letters.ts";
 import { PastSubscriptions } from "./past-subscriptions.ts";
-import { STREAM_SIZES, type StreamOrigin } from "./streams.ts";
+import { restoredUpTo, STREAM_SIZES, type StreamOrigin } from "./streams.ts";
 import type { TopicOverflow } from "./topic-overflow.ts";
 
 export interface TopicPorts extends AdmissionPorts {
@@ -194,7 +194,7 @@ export class Topics {
         caller: ANONYMOUS,
         traceparent: undefined,
       });
-      const isRestored = this.ports.origin.earlier.some(({ upTo }) => sent.seq <= upTo);
+      const isRestored = sent.seq <= restoredUpTo(this.ports.origin);
       if (isRestored || headerOf(headersIn(sent), OLD_WORK_HEADER) !== undefined)
         input.headers = { ...input.headers, [OLD_WORK_HEADER]: "true" };
       const { duplicate } = await api.kernel.messages.send(input);

@@ -194,7 +194,11 @@ class Planner {
       found.push({ at: "erasure", message: "a deletion was interrupted", hint: START_HINT });
     const untilMs = await this.#request.archivedUntilMs().catch((error: unknown) => {
       if (!(error instanceof CaxtonError)) throw error;
-      found.push({ ...NOT_ARCHIVED, message: `the archive can't be read: ${error.message}` });
+      found.push({
+        at: "backup.url",
+        message: `the archive can't be read (${error.code}): ${error.message}`,
+        hint: "Give the command the server's settings and key for the archive, or leave out backup.url to accept a gap in it.",
+      });
       return Infinity;
     });
     if (surveys.some(({ last }) => last !== undefined && last.wallMs > untilMs))

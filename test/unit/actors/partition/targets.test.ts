@@ -379,6 +379,9 @@ test("a start with a full log trims it, and spends no space on expired restore p
 test("a start with a full log goes on trimming it after a quarantine", () => {
   const { driver, control, add } = twoVersions();
   add();
+  // An actor without a snapshot would be replayed, which starts another round by chance.
+  driver.handle({ kind: "request-checkpoint", partition: 0 });
+  driver.settle();
   driver.isLogFull = true;
   driver.restart();
   const { length } = driver.trims;
@@ -386,6 +389,19 @@ test("a start with a full log goes on trimming it after a quarantine", () => {
   driver.handle({ kind: "request-checkpoint", partition: 0 });
   driver.settle();
   expect(driver.trims.length).toBeGreaterThan(length);
+});
+
+test("a checkpoint that drops an expired restore point ends without a further message", () => {
+  const { driver, runBoth } = twoVersions("upgrade: { keepPreviousMs: 1000 }");
+  runBoth();
+  const checkpoint = () => {
+    driver.handle({ kind: "request-checkpoint", partition: 0 });
+    driver.settle();
+    return driver.trims.length;
+  };
+  const before = checkpoint();
+  driver.nowMs += 1001;
+  expect(checkpoint()).toBeGreaterThan(before);
 });
 
 test("a late deployment of an earlier generation changes nothing", () => {
