@@ -1,9 +1,10 @@
 /** Actors don't expire while NATS holds up a message for them. */
-import { jetstream } from "@nats-io/jetstream";
+import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { pino } from "pino";
 import { expect, onTestFinished, test } from "vitest";
 import { ignoring } from "../../../src/base/errors.ts";
 import { EVENT_CONSUMER } from "../../../src/api/index.ts";
+import { earlierMetadata } from "../../../src/api/nats/streams.ts";
 import { loadConfig } from "../../../src/base/config/config.ts";
 import { startKernel } from "../../../src/node/start-kernel.ts";
 import { openEmbeddedStorage } from "../../../src/storage/index.ts";
@@ -34,6 +35,7 @@ async function started(partitions: number) {
     messages.send({ receiver: `default/${address}`, content: bytes(text) });
   return {
     node,
+    server,
     actor,
     send,
     publish: (subject: string, text: string) =>
@@ -59,6 +61,29 @@ test("a subscriber outlasts a stall that another subscriber causes, and expires 
   expect(await actor("adder/default")).toBeDefined();
   await node.kernel.agents.delete("default", "probe");
   await seeExpire("adder/other", () => publish("topic.feed", "1"));
+});
+
+test("a subscriber outlasts a restored topic message, which may be older than its time says", async () => {
+  const { node, server, actor, send, publish, seeExpire } = await started(1);
+  await node.deploy("probe", `{subscribe: [feed], ${TINY_MAILBOX}}`);
+  await node.deploy("echo", "{expireAfterIdleMs: 2s}");
+  await node.deploy("adder", "{subscribe: [other]}");
+  await send("adder/idle", "1");
+  await seeExpire("echo/a");
+  await node.kernel.agents.suspend("default", "probe", "to be full");
+  await send("probe/default", "count 1");
+  const { stream, seq } = await publish("topic.feed", "1");
+  const admin = await connectAs(server, "node");
+  onTestFinished(() => admin.close());
+  const { streams } = await jetstreamManager(admin);
+  const { metadata } = (await streams.info(stream)).config;
+  const restored = earlierMetadata([{ created: "earlier", upTo: seq }]);
+  await streams.update(stream, { metadata: { ...metadata, ...restored } });
+  await node.deploy("adder", "{subscribe: [other], expireAfterIdleMs: 1s}");
+  for (let n = 0; n < 2; n++) await seeExpire("echo/a");
+  expect(await actor("adder/idle")).toBeDefined();
+  await node.kernel.agents.delete("default", "probe");
+  await expect.poll(() => actor("adder/idle"), POLL).toBeUndefined();
 });
 
 test("an actor outlasts the waiting sends of another partition that fill their shared consumer", async () => {
