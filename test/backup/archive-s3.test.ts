@@ -84,7 +84,10 @@ test("restores a time from the bucket, and replays its turns", async () => {
   await caughtUp(archive);
   const directory = join(testFolder(), "data");
   const [restored, verified] = await Promise.all([
-    restore(["--from", URL, "--to-directory", directory, ...toTime(toMs)], s3.sets()),
+    restore(
+      ["--from", URL, "--to-directory", directory, ...toTime(toMs)],
+      [...s3.sets(), "partitions.count=2"],
+    ),
     startOffline(["backup", "verify", "--from", URL, "--replay"], s3.sets()).finished,
   ]);
   expect([restored, verified]).toMatchObject([{ code: 0 }, { code: 0 }]);

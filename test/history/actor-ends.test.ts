@@ -30,9 +30,9 @@ async function start(directory?: string, env = {}): Promise<void> {
   client = connect({ endpoint: server.endpoint });
 }
 
-async function stop(): Promise<void> {
+async function stop(signal: NodeJS.Signals = "SIGKILL"): Promise<void> {
   client.close();
-  await server.kill("SIGKILL");
+  await server.kill(signal);
 }
 
 beforeAll(() => start());
@@ -235,6 +235,7 @@ test("a kill during a deletion by prefix leaves no history of the deleted actors
 
 test("an actor whose timers are lost with their blob can be deleted", async () => {
   const ask = await deploy("lost");
+  await ask("a", "add old");
   await ask("a", "timers late");
   await ask("b", "add one");
   const { partitions } = (await client.node.getStatus({})).status!;
@@ -242,7 +243,8 @@ test("an actor whose timers are lost with their blob can be deleted", async () =
     [server],
     partitions.reduce((sum, { actors }) => sum + actors, 0),
   );
-  await stop();
+  // Actors count as asleep before their checkpoint is durable. After a kill, the log could still have the timers.
+  await stop("SIGTERM");
   const owner = Buffer.alloc(4);
   owner.writeUInt32LE(ownerHashOf("default/lost/a"));
   const packs = readdirSync(server.directory, { recursive: true, withFileTypes: true })
@@ -252,6 +254,7 @@ test("an actor whose timers are lost with their blob can be deleted", async () =
       const bytes = readFileSync(path);
       return bytes.includes("CXP1") && !bytes.includes("CXA2") && bytes.includes(owner);
     });
+  expect(packs).not.toEqual([]);
   for (const path of packs) rmSync(path);
   await start(server.directory);
   await expect(ask("a", "")).rejects.toMatchObject({ code: "ACTOR_UNREADABLE" });

@@ -7,8 +7,6 @@ export const ROOM = "room";
 const route = { method: "GET", key: "{key}", public: true };
 export const SPEC = {
   attemptsMax: 1,
-  // An actor does not expire while its crashes count.
-  supervision: { windowMs: 1000 },
   http: [
     // The close of a lost socket would be a turn at an unknown time.
     { ...route, path: "/socket/{key}", websocket: true, sockets: { resumeMs: 3_600_000 } },

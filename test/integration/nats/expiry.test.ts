@@ -77,7 +77,9 @@ test("a subscriber outlasts a restored topic message, which may be older than it
   onTestFinished(() => admin.close());
   const { streams } = await jetstreamManager(admin);
   const { metadata } = (await streams.info(stream)).config;
-  const restored = earlierMetadata([{ created: "earlier", upTo: seq }]);
+  const restored = earlierMetadata([
+    { name: stream, created: "earlier", isCertain: true, upTo: seq },
+  ]);
   await streams.update(stream, { metadata: { ...metadata, ...restored } });
   await node.deploy("adder", "{subscribe: [other], expireAfterIdleMs: 1s}");
   for (let n = 0; n < 2; n++) await seeExpire("echo/a");
