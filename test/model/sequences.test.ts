@@ -39,6 +39,8 @@ const ALL: Operation[] = [
   { kind: "delete", key: "b", isPrefix: true },
   { kind: "destroy", key: "a" },
   { kind: "retry", index: 0 },
+  { kind: "ask", key: "c" },
+  { kind: "revert", key: "c", back: 0 },
   { kind: "expire" },
   { kind: "delete", key: "a" },
   { kind: "delete", key: ROOM },

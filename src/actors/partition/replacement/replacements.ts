@@ -238,6 +238,8 @@ export class Replacements {
     const logged = { address, revision: ports.revision(copy.revision), nowMs, parts };
     const { actor, broken } = applyReplacement(state, logged, replacement);
     this.#newest.set(actor, actor.turnsTotal);
+    // Any other revert that is on its way is now refused.
+    this.#describedAtMs.delete(actor);
     this.#host.oldWork.replaced(actor);
     ports.executor.drop(actor);
     if (copy.importsTimers) mail.cancel(actor, ALL_HANDLERS);
