@@ -348,6 +348,7 @@ test("`agent inspect` shows each key of a manifest", async () => {
     tools: [[{ name: "a7012", description: "A." }], "a7012"],
     http: [[{ path: "/a7013" }], "a7013"],
     quota: [{ actorsMax: 7014 }, "7014"],
+    expireAfterIdleMs: [7_015_000, "7015000"],
     requestsTo: ["handler", 'requests to: +"handler'],
   };
   expect(Object.keys(samples).sort()).toEqual(
