@@ -97,7 +97,7 @@ export function originOf({ created, config: { name, metadata = {} } }: StreamInf
   };
 }
 
-/** Returns the sequence of the last message that a restore has put into the stream, or 0. Such messages have the time of the restore. */
+/** Returns the sequence of the last message that a restore has put into the stream, or 0. Such messages have the time of the restore, and may be much older. */
 export function restoredUpTo({ earlier }: Pick<StreamOrigin, "earlier">): number {
   return earlier.at(-1)?.upTo ?? 0;
 }

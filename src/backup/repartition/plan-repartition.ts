@@ -197,7 +197,7 @@ class Planner {
       found.push({
         at: "backup.url",
         message: `the archive can't be read (${error.code}): ${error.message}`,
-        hint: "Give the command the server's settings and key for the archive, or leave out backup.url to accept a gap in it.",
+        hint: "Check that the archive is reachable and that the command has the server's settings and key, and try again. Or leave out backup.url to accept a gap in the archive.",
       });
       return Infinity;
     });

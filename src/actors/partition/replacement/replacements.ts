@@ -30,6 +30,8 @@ const ENDED_HANDLER = -1;
 
 /** Time that a revert may take to build its copy. */
 const PREPARED_MS = 600_000;
+/** Time that a finished revert may take to read the actor for its answer. */
+const ANSWER_MS = 10_000;
 
 /** The present state of an actor that is about to be replaced. If the actor does not exist, `turns` is 0. */
 export interface ReplacedActor {
@@ -92,7 +94,7 @@ export class Replacements {
   /** Turn of each actor's newest replacement in this epoch. */
   readonly #newest = new WeakMap<Actor, number>();
   readonly #serials = new WeakMap<Actor, { serial: number; firstPosition: number }>();
-  readonly #describedAtMs = new WeakMap<Actor, number>();
+  readonly #preparedUntilMs = new WeakMap<Actor, number>();
   #lastSerial = 0;
 
   constructor(host: PartitionProcessor) {
@@ -113,9 +115,7 @@ export class Replacements {
 
   /** Whether a revert may be on its way to the actor. The actor must then stay awake, or it would lose its serial. */
   isPrepared(actor: Actor): boolean {
-    return (
-      (this.#describedAtMs.get(actor) ?? -Infinity) + PREPARED_MS > this.#host.clock.elapsedMs()
-    );
+    return (this.#preparedUntilMs.get(actor) ?? -Infinity) > this.#host.clock.elapsedMs();
   }
 
   /** Called when the waker knows the address. */
@@ -140,7 +140,7 @@ export class Replacements {
   }
 
   #serialOf(actor: Actor): number {
-    this.#describedAtMs.set(actor, this.#host.clock.elapsedMs());
+    this.#preparedUntilMs.set(actor, this.#host.clock.elapsedMs() + PREPARED_MS);
     const { firstPosition } = actor;
     // An actor that ends with waiting mail passes its object on to its successor.
     if (this.#serials.get(actor)?.firstPosition !== firstPosition) {
@@ -239,7 +239,7 @@ export class Replacements {
     const { actor, broken } = applyReplacement(state, logged, replacement);
     this.#newest.set(actor, actor.turnsTotal);
     // Any other revert that is on its way is now refused.
-    this.#describedAtMs.delete(actor);
+    this.#preparedUntilMs.set(actor, this.#host.clock.elapsedMs() + ANSWER_MS);
     this.#host.oldWork.replaced(actor);
     ports.executor.drop(actor);
     if (copy.importsTimers) mail.cancel(actor, ALL_HANDLERS);
