@@ -103,12 +103,12 @@ async function expectHeldToQuota(nodes: readonly Node[], agent: string, fuelPerS
   const lanes = keys(12).map(async (key, i) => {
     while (!isEnough) await nodes[i % nodes.length]!.ask(`${agent}/${key}`, "work 300");
   });
-  await until(async () => (await fuelUsed()) - before > 4 * fuelPerSecond);
+  await until(async () => (await fuelUsed()) - before > 6 * fuelPerSecond);
   isEnough = true;
   await Promise.all(lanes);
   const used = (await fuelUsed()) - before;
-  // One second is saved up, and the workers may run ahead of the next grant.
-  expect(used).toBeLessThan(fuelPerSecond * (2 + (performance.now() - startMs) / 1000));
+  // One second is saved up, a turn in each lane takes almost another, and the workers may run ahead of the next grant.
+  expect(used).toBeLessThan(fuelPerSecond * (3 + (performance.now() - startMs) / 1000));
 }
 
 describe("a node", () => {

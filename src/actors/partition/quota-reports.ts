@@ -46,6 +46,8 @@ export interface ReportedUse {
   readonly fuel: number;
   /** Average of the last seconds. */
   readonly fuelPerSecond: number;
+  /** The part of its saved fuel that a worker has spent while it had no grant yet. Nodes of earlier releases lack this field. */
+  readonly ungrantedFuel?: number;
   readonly memoryBytes: number;
   readonly memoryShortages: number;
   readonly waitedForFuelMs: number;

@@ -127,9 +127,15 @@ function balanceOf(
   passedMs: number,
 ): number {
   const savedMax = fuelPerSecond * SAVED_FUEL_SECONDS;
-  if (before === undefined || savedMax === Infinity) return savedMax;
-  const used = sum(parts.map((part) => part.use.fuel - (part.before ?? part.use).fuel));
+  if (savedMax === Infinity) return savedMax;
+  const used = sum(parts.map(unchargedFuel));
+  if (before === undefined) return savedMax - used;
   return Math.min(savedMax, Math.min(savedMax, before) + (fuelPerSecond * passedMs) / 1000 - used);
+}
+
+/** A worker's first report has no total to compare with, but each worker starts with all the saved fuel. */
+function unchargedFuel({ use, before }: Part): number {
+  return before === undefined ? (use.ungrantedFuel ?? 0) : use.fuel - before.fuel;
 }
 
 /**

@@ -25,6 +25,8 @@ import { MemoryGate } from "./memory-gate.ts";
 
 /** The reported fuel per second is an average over a period between once and twice this duration. */
 const RATE_WINDOW_MS = 3000;
+/** The value in `limited` until the first grant for a quota arrives. */
+const NO_GRANT = -1;
 
 export interface WorkerQuotasPorts {
   /** Random id of this worker, unique in the cluster. */
@@ -97,7 +99,7 @@ export class WorkerQuotas {
     meter.grant = { ...own, actors, storedBytes, dataBytes, heldBytes };
     meter.fuelLeft = own.fuel === Infinity ? Infinity : Math.min(meter.fuelLeft, own.fuel);
     meter.actors = quota.actorsMax === undefined ? undefined : this.counts.rowOf(meter.name);
-    if (Object.keys(quota).length > 0) this.limited.set(meter, -1);
+    if (Object.keys(quota).length > 0) this.limited.set(meter, NO_GRANT);
     else this.limited.delete(meter);
   }
 
@@ -198,6 +200,13 @@ export class WorkerQuotas {
     return this.credits.isEmpty ? { backlogs } : { backlogs, waits: [...waits.values()] };
   }
 
+  private ungrantedFuelOf(meter: Meter<Actor>): number {
+    const { grant, fuelLeft } = meter;
+    return this.limited.get(meter) === NO_GRANT && fuelLeft < grant.fuel
+      ? grant.fuel - fuelLeft
+      : 0;
+  }
+
   /** Returns the usage of an agent or namespace. The caller adds the actors and their bytes to the per-partition arrays. */
   private useOf(meter: Meter<Actor>, states: readonly PartitionState[]) {
     const { name, quota, fuel, memoryBytes, memoryShortages } = meter;
@@ -210,6 +219,7 @@ export class WorkerQuotas {
       quota,
       fuel,
       fuelPerSecond,
+      ungrantedFuel: this.ungrantedFuelOf(meter),
       memoryBytes,
       memoryShortages,
       waitedForFuelMs,

@@ -4,6 +4,8 @@ import { QuotaBook } from "../../../../src/control/quotas/quota-book.ts";
 import { UseCollector } from "../../../../src/control/quotas/use-collector.ts";
 import type { ReportedUse, WorkerReport } from "../../../../src/actors/partition/quota-reports.ts";
 import { systemScheduler } from "../../../../src/base/scheduler.ts";
+import { fixture } from "../../../agents/modules.ts";
+import { ShardDriver } from "../../../support/shard-driver.ts";
 
 const QUOTA = { fuelPerSecond: 1000, memoryBytesMax: 900, actorsMax: 10 };
 
@@ -47,6 +49,34 @@ describe("fuel", () => {
     const round = rounds();
     const balances = Array.from({ length: 6 }, () => round({ fuel: 4000 })[2]!.fuel);
     expect(balances).toEqual([-2000, -1000, 0, 1000 / 3, 1000 / 3, 1000 / 3]);
+  });
+
+  test("that workers have used before their first grant is paid back", () => {
+    const book = new QuotaBook();
+    const use = { fuel: 50_000, ungrantedFuel: 1000 };
+    const fuelOfFirst = (nowMs: number) => [...book.divide(nowMs).values()].flat()[0]!.fuel;
+    for (const worker of [0, 1]) book.take(report(worker, use));
+    expect(fuelOfFirst(0)).toBe(-1000);
+    book.take(report(2, use));
+    expect(fuelOfFirst(100)).toBe(-1900);
+  });
+
+  test("is reported as ungranted until the worker's first grant", () => {
+    const spec = "quota: {fuelPerSecond: 1000000000}";
+    const driver = new ShardDriver([{ name: "a", wasm: fixture("probe"), spec }]);
+    const book = new QuotaBook();
+    const use = () => {
+      book.take(driver.query({ kind: "quota-use", partition: 0, isAll: false }) as WorkerReport);
+      return book.reports[0]!.uses[0]!;
+    };
+    driver.ask("default/a/k", "self");
+    const { fuel, ungrantedFuel } = use();
+    expect(fuel).toBeGreaterThan(0);
+    expect(ungrantedFuel).toBe(fuel);
+    for (const [{ worker }, grants] of book.divide(0))
+      driver.query({ kind: "quota-grants", partition: 0, worker, grants });
+    driver.ask("default/a/k", "self");
+    expect(use().ungrantedFuel).toBe(0);
   });
 });
 
