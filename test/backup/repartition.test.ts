@@ -1,5 +1,5 @@
 /** `caxton storage repartition` on the data of real servers. */
-import { mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -12,7 +12,7 @@ import { hashAddressText, partitionOf } from "../../src/actors/message/address.t
 import { runCommand } from "../support/command-line.ts";
 import { deployNotes, filesWith, GONE, plantAll, QUICK } from "../support/erasure.ts";
 import { startNatsServer } from "../support/nats-servers.ts";
-import { runServerToItsEnd, startServerProcess } from "../support/server.ts";
+import { runServerToItsEnd, type ServerProcess, startServerProcess } from "../support/server.ts";
 import { allAsleep, SLEEPY } from "../support/sleepy-servers.ts";
 import { until } from "../support/until.ts";
 import { agentBuilder } from "../support/wasm-builder.ts";
@@ -43,6 +43,7 @@ export async function onMessage(message: any, ctx: any) {
     ctx.send(message.receiver, "flood");
   }
   if (verb === "next" && Number(rest) !== sent++) items.push("out of order");
+  if (verb === "hook") return String(++sent);
   if (verb === "count") return sent + items.join();
   ctx.variant("colour");
   return items.join();
@@ -63,8 +64,8 @@ function site(sets: readonly string[] = []) {
     onTestFinished(() => stop("SIGKILL").then(() => undefined));
     const ask = async (key: string, text = "list", id?: string) =>
       (await client.ask(`default/list/${key}`, text, id === undefined ? {} : { id })).text;
-    const deploy = (spec: object = {}, name = "list") => {
-      const value = { language: "typescript", files: { "index.ts": SOURCE } };
+    const deploy = (spec: object = {}, name = "list", added = "") => {
+      const value = { language: "typescript", files: { "index.ts": SOURCE + added } };
       const text = manifest(name, JSON.stringify({ attemptsMax: 1, ...spec }));
       return client.deploy({ manifest: text, source: { $case: "bundle", value } });
     };
@@ -228,6 +229,56 @@ test.for(["embedded", "jetstream"])(
   },
 );
 
+test("a rollback restores the state from before an upgrade that no snapshot had", async () => {
+  const { start, repartition } = site();
+  const old = await start(2);
+  await old.deploy();
+  await old.askAll("add before");
+  await old.deploy({}, "list", "export const version = 2;");
+  await old.askAll("add after");
+  await old.stop("SIGKILL");
+  expect((await repartition(2, 8)).code).toBe(0);
+  const node = await start(8);
+  expect(await node.askAll()).toEqual(all("before,after"));
+  await node.caxton("agent", "rollback", "list", "--restore", "--yes");
+  expect(await node.askAll()).toEqual(all("before"));
+  expect(await node.caxton("state", "get", "default/list/k20", "last")).toContain("before");
+});
+
+test("repeated webhooks are recognised, and a limit that would forget them refuses it", async () => {
+  const { start, repartition } = site(["limits.webhookIdsMax=1", "limits.dedupWindowMs=1000"]);
+  const deliver = async ({ restPort }: ServerProcess, id: number) => {
+    const url = `http://127.0.0.1:${restPort}/agents/default/list/hook/k${id % 4}`;
+    const headers = { "x-id": String(id) };
+    const response = await fetch(url, { method: "POST", headers, body: "hook" });
+    expect(response.status, await response.text()).toBe(200);
+  };
+  const deliverAll = async (server: ServerProcess) => {
+    for (let from = 0; from < 2000; from += 50)
+      await Promise.all(Array.from({ length: 50 }, (_, i) => deliver(server, from + i)));
+  };
+  const http = [
+    { path: "/hook/{key}", key: "{key}", public: true, idHeader: "x-id", requestsMax: 2000 },
+  ];
+  let node = await start(2);
+  await node.deploy({ http });
+  await deliverAll(node.server);
+  // Replies become receipts only after `dedupWindowMs`.
+  const low = ["--set", "limits.clientIdBytesMax=64KiB", "--dry-run"];
+  await until(async () => {
+    await node.askAll();
+    await node.stop("SIGTERM");
+    const { output } = await repartition(2, 8, low);
+    node = await start(2);
+    return output.includes("is too low for the receipts of webhooks");
+  });
+  await node.stop("SIGKILL");
+  expect((await repartition(2, 8)).code).toBe(0);
+  node = await start(8);
+  await deliverAll(node.server);
+  for (const key of KEYS.slice(0, 4)) expect(await node.ask(key, "count")).toBe("500");
+});
+
 test("refuses what would not survive", async () => {
   const { start, repartition, directory } = site();
   const placeOf = (key: string, count: number) =>
@@ -310,7 +361,9 @@ test("with NATS, waiting sends and running nodes refuse it, and events keep thei
   for (const key of KEYS) await node.client.send(`default/list/${key}`, "emit 10");
   await node.stop("SIGKILL");
   expect((await repartition(2, 256)).output).toContain("too little space");
-  expect((await repartition(2, 32)).code).toBe(0);
+  // The heirs of heirs must wait for the first partitions' events too.
+  expect((await repartition(2, 8)).code).toBe(0);
+  expect((await repartition(8, 32)).code).toBe(0);
 
   node = await start(32);
   await node.caxton("agent", "resume", "list");
@@ -410,6 +463,9 @@ test("refuses while the archive lacks the end of the log", async () => {
   );
   await node.stop("SIGTERM");
   rmSync(archive, { recursive: true });
+  writeFileSync(archive, "no folder");
+  expect((await repartition(2, 4)).output).toContain("the archive can't be read");
+  rmSync(archive);
   mkdirSync(archive);
   expect((await repartition(2, 4)).output).toContain("the archive lacks the end of the log");
   node = await start(2);
