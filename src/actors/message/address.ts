@@ -165,6 +165,13 @@ function shown(text: string): string {
   return shorten(text, SHOWN_LENGTH_MAX);
 }
 
+/** Returns the FNV-1a hash of the text's code units. Digests and Bloom filters are stored, so it must never change. */
+export function textHash(text: string): number {
+  let hash = FNV_OFFSET;
+  for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), FNV_PRIME);
+  return hash;
+}
+
 /**
  * Returns the 32-bit FNV-1a hash of an escaped address without its slashes, or -1 if the bytes are not a valid escaped
  * address. The NATS subject mapping `partition(P,1,2,3)` computes the same hash.

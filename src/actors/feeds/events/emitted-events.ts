@@ -8,7 +8,7 @@ import {
   keyedEffect,
 } from "../../message/effects.ts";
 import { offsetOf, sequenceOf } from "../../partition/state/turn-index.ts";
-import { envelopeParts } from "../../message/envelope.ts";
+import { receiverOf } from "../../message/envelope.ts";
 
 /** An event in a frame. The content is a copy, because the frame's memory is reused. */
 export interface FrameEvent {
@@ -31,7 +31,7 @@ export function eventsOf(frame: Buffer, header: FrameHeader): FrameEvent[] {
         if (bytes[at + EFFECT_AT_KIND] !== EFFECT_EMIT) continue;
         const { key: topic, value } = keyedEffect(bytes, at);
         const isHere = sequenceOf(messagePosition) === header.frameNo;
-        const address = isHere ? receiverAt(bytes, offsetOf(messagePosition)) : undefined;
+        const address = isHere ? receiverOf(bytes, offsetOf(messagePosition)) : undefined;
         const isOldWork = bytes[at + EFFECT_AT_FLAGS] === EFFECT_OLD_EVENT;
         const content = Buffer.from(value);
         events.push({ address, messagePosition, revision, topic, content, isOldWork });
@@ -39,9 +39,4 @@ export function eventsOf(frame: Buffer, header: FrameHeader): FrameEvent[] {
     },
   });
   return events;
-}
-
-function receiverAt(bytes: Buffer, offset: number): string {
-  const { receiver, extensions } = envelopeParts(bytes, offset);
-  return bytes.toString("utf8", receiver, extensions);
 }

@@ -10,7 +10,7 @@
  */
 import { crc32 } from "node:zlib";
 import { minOf } from "../../../base/collections/long-lists.ts";
-import { FNV_OFFSET, FNV_PRIME } from "../../message/address.ts";
+import { FNV_OFFSET, textHash } from "../../message/address.ts";
 import type { Actor } from "../state/actor.ts";
 import type { AgentShare } from "../state/agent-share.ts";
 import type { PartitionState } from "../state/partition-state.ts";
@@ -161,12 +161,6 @@ function sum<T>(items: Iterable<T>, hashOf: (item: T) => number): number {
 function numbersHash(numbers: Iterable<number>): number {
   let hash = FNV_OFFSET;
   for (const number of numbers) hash = mix(hash, number);
-  return hash;
-}
-
-function textHash(text: string): number {
-  let hash = FNV_OFFSET;
-  for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), FNV_PRIME);
   return hash;
 }
 

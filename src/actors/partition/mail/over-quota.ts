@@ -9,7 +9,7 @@ import {
   ACCEPTED_UNREADABLE,
 } from "../../../storage/frame-codec.ts";
 import { agentOf } from "../../message/address.ts";
-import { envelopeParts, receiverHash } from "../../message/envelope.ts";
+import { envelopeParts, receiverHash, receiverOf } from "../../message/envelope.ts";
 import type { LoggedRefusal, PartitionState } from "../state/partition-state.ts";
 import { growthRefusal, newActorRefusal } from "../state/quota-use.ts";
 import type { QuotaRefusal } from "../state/quota-use.ts";
@@ -47,8 +47,7 @@ export function damageAt(
   offset: number,
 ): Error | undefined {
   if (local.lookUps?.hasDamage !== true) return undefined;
-  const { receiver, extensions } = envelopeParts(bytes, offset);
-  return local.lookUps.damageOf(bytes.toString("latin1", receiver, extensions));
+  return local.lookUps.damageOf(receiverOf(bytes, offset));
 }
 
 /** Returns the receiver of a message if it exists, and its agent if that is deployed. */

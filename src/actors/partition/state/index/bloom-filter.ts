@@ -1,12 +1,11 @@
 /** A Bloom filter of keys, with about 1 % false positives. Its bits are stored, so the hash must never change. */
-import { FNV_OFFSET, FNV_PRIME } from "../../../message/address.ts";
+import { textHash } from "../../../message/address.ts";
 
 const BITS_PER_KEY = 10;
 const PROBES = 7;
 
 export function filterHashOf(key: string): number {
-  let hash = FNV_OFFSET;
-  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), FNV_PRIME);
+  let hash = textHash(key);
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
   return (hash ^ (hash >>> 16)) >>> 0;

@@ -5,6 +5,7 @@
 import { asBuffer } from "../../../../base/bytes.ts";
 import { Queue } from "../../../../base/collections/queue.ts";
 import { CaxtonError } from "../../../../base/errors.ts";
+import type { Blobs } from "../../../../storage/index.ts";
 import type { BlobPart, BlobPorts } from "../blob-ports.ts";
 
 /** Each `yield` returns the bytes, or undefined if the blob is missing or can't be read. */
@@ -93,14 +94,7 @@ function keyOf({ sha256, offset, length, isRetry = false }: BlobPart): string {
   return `${offset} ${length} ${sha256} ${isRetry}`;
 }
 
-export interface RangeSource {
-  readRange(
-    sha256: string,
-    offset: number,
-    length: number,
-    isRetry?: boolean,
-  ): Promise<Uint8Array | undefined>;
-}
+export type RangeSource = Pick<Blobs, "readRange">;
 
 /** Runs a reading outside a partition. Rejects with `Unreadable`. */
 export async function readFrom<T>(blobs: RangeSource, reading: BlobReading<T>): Promise<T> {
