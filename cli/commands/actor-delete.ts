@@ -37,7 +37,9 @@ export function addActorDelete(actor: Command): void {
         options,
       );
       const deleted = await session.client.actors.deleteActor({ address });
-      const what = deleted.existed ? "is deleted" : "was deleted before";
+      const what = deleted.existed
+        ? "is deleted"
+        : "did not exist, had ended or was deleted before";
       session.printer.sentence(`${address} ${what}. ${erasureText(deleted)}`, deleted);
     });
 }

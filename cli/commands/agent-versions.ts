@@ -22,6 +22,7 @@ const COLUMNS: readonly Column<AgentVersion>[] = [
 interface RollbackOptions extends YesOptions {
   readonly to?: string;
   readonly restore: boolean;
+  readonly allowExpiry: boolean;
 }
 
 export function versionsCommand(): Command {
@@ -39,12 +40,18 @@ export function rollbackCommand(): Command {
     .argument("<agent>", "name, or namespace/name")
     .option("--to <version>", "another kept version; its first characters suffice", versionPrefix)
     .option("--restore", "give actors the state that they had before their upgrade", false)
+    .option("--allow-expiry", "accept a version that removes idle actors sooner", false)
     .inSession(async ({ client, printer }, text: string, options: RollbackOptions) => {
-      const { to = "", restore } = options;
+      const { to = "", restore, allowExpiry } = options;
       if (restore) {
         await confirm(`Drop what the actors of ${text} have done since their upgrade?`, options);
       }
-      const answer = await client.releases.rollBackAgent({ ...agentName(text), to, restore });
+      const answer = await client.releases.rollBackAgent({
+        ...agentName(text),
+        to,
+        restore,
+        allowExpiry,
+      });
       printer.sentence(rollbackLines(text, answer, options), answer);
     });
 }

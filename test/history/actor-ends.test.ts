@@ -17,7 +17,6 @@ export async function onMessage(message: any, ctx: any) {
   if (verb === "add") items.push(rest);
   if (verb === "add") ctx.state.put(rest, "set");
   if (verb === "timers") for (let i = 0; i < 30; i++) setTimeout(() => items.push(rest), 3_600_000);
-  if (verb === "poll") await new Promise(() => setInterval(() => undefined, 3_600_000));
   if (verb === "destroy") ctx.destroy();
   if (verb === "destroy" && rest) items.push((await ctx.ask(rest, "add asked")).text);
   return items.join();
@@ -116,20 +115,6 @@ test("an actor that has ended can be inspected at a time of its life, until it i
   expect(await caxton("actor", "inspect", address, "--at", id)).toContain("POINT_NOT_FOUND");
 });
 
-test("a reentrant actor ends although a handler waits for a later message beside an interval", async () => {
-  const ask = await deploy("room", "{reentrant: true}");
-  await ask("a", "add old");
-  const [polled, destroyed] = [
-    ask("a", "poll").catch((error: unknown) => (error as { code: string }).code),
-    ask("a", "destroy"),
-  ];
-  expect([await destroyed, await polled, await ask("a", "add new")]).toEqual([
-    "old",
-    "HANDLER_NEVER_SETTLES",
-    "new",
-  ]);
-});
-
 test("a time before an actor began shows neither it nor the one that has ended", async () => {
   const ask = await deploy("later");
   const address = "default/later/a";
@@ -152,6 +137,22 @@ test("idle actors expire across a kill, except those with timers", async () => {
   await start(server.directory);
   await expect.poll(() => keysOf("visit"), POLL).toEqual(["timed"]);
   expect(await ask("k1", "add two")).toBe("two");
+});
+
+test("a rollback needs consent to shorten the expiry, and a deployment warns", async () => {
+  await deploy("basket", "{expireAfterIdleMs: 1s}");
+  const ask = await deploy("basket");
+  await ask("a", "add kept");
+  const value = { language: "typescript", files: { "index.ts": SOURCE } };
+  const { warnings } = await client.deploy({
+    manifest: manifest("basket", "{expireAfterIdleMs: 1h}"),
+    source: { $case: "bundle", value },
+    dryRun: true,
+  });
+  expect(warnings).toMatchObject([{ at: "spec.expireAfterIdleMs" }]);
+  expect(await caxton("agent", "rollback", "basket")).toMatch(/1000 ms[^]*--allow-expiry/);
+  expect(await caxton("agent", "rollback", "basket", "--allow-expiry")).toContain("instead of");
+  await expect.poll(() => keysOf("basket"), POLL).toEqual([]);
 });
 
 test("a compiled agent with a WebSocket route can't expire", async () => {

@@ -582,7 +582,9 @@ type RollBackAgentRequest struct {
 	// The beginning of a version. Empty for the version before the newest deployment.
 	To string `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
 	// Give actors the state that they had before their upgrade. They lose what they have done since.
-	Restore       bool `protobuf:"varint,4,opt,name=restore,proto3" json:"restore,omitempty"`
+	Restore bool `protobuf:"varint,4,opt,name=restore,proto3" json:"restore,omitempty"`
+	// Accept a version with a shorter `spec.expireAfterIdleMs`. Actors that have been idle for that long are removed.
+	AllowExpiry   bool `protobuf:"varint,5,opt,name=allow_expiry,json=allowExpiry,proto3" json:"allow_expiry,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -641,6 +643,13 @@ func (x *RollBackAgentRequest) GetTo() string {
 func (x *RollBackAgentRequest) GetRestore() bool {
 	if x != nil {
 		return x.Restore
+	}
+	return false
+}
+
+func (x *RollBackAgentRequest) GetAllowExpiry() bool {
+	if x != nil {
+		return x.AllowExpiry
 	}
 	return false
 }
@@ -1474,12 +1483,13 @@ const file_caxton_v1_release_proto_rawDesc = "" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"K\n" +
 	"\x14ListVersionsResponse\x123\n" +
-	"\bversions\x18\x01 \x03(\v2\x17.caxton.v1.AgentVersionR\bversions\"r\n" +
+	"\bversions\x18\x01 \x03(\v2\x17.caxton.v1.AgentVersionR\bversions\"\x95\x01\n" +
 	"\x14RollBackAgentRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\tR\x02to\x12\x18\n" +
-	"\arestore\x18\x04 \x01(\bR\arestore\"\x8a\x02\n" +
+	"\arestore\x18\x04 \x01(\bR\arestore\x12!\n" +
+	"\fallow_expiry\x18\x05 \x01(\bR\vallowExpiry\"\x8a\x02\n" +
 	"\x15RollBackAgentResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12)\n" +
 	"\x10previous_version\x18\x02 \x01(\tR\x0fpreviousVersion\x12\x18\n" +

@@ -77,6 +77,7 @@ export {
 export type { Quota } from "./quota.ts";
 export { givesRequestsToHandler, ignoresChoice, receiverWarnings } from "./request-receiver.ts";
 export { rolloutFindings, rolloutWarnings } from "./rollout-findings.ts";
+export { soonerExpiry } from "./expiry-change.ts";
 export { routeWarnings } from "./route-warnings.ts";
 export { scheduledActor } from "./scheduled-message.ts";
 export { refuseExpiryOfSockets, SOCKET_LIMITS } from "./socket-routes.ts";

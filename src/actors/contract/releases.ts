@@ -25,6 +25,8 @@ export interface RollbackRequest extends AgentName {
   /** A prefix of the target version's hash. Undefined means the version before the newest deployment. */
   readonly to: string | undefined;
   readonly restore: boolean;
+  /** Accepts a version whose actors expire sooner. */
+  readonly allowExpiry?: boolean;
 }
 
 /** Actors that will not switch to the rollback's target version with their next message. */

@@ -53,6 +53,9 @@ export function upgradeWaitsFor(actor: Actor): ActorInfo["upgradeWaitsFor"] {
   return actor.handlers.size > 0 ? "open-handler" : "timers";
 }
 
+const ENDING_REASON =
+  "has called destroy, and ends after its open handlers, HTTP calls and closing WebSockets";
+
 export function actorInfo(
   processor: PartitionProcessor,
   { actor, stateKeys, stateBytes }: FoundActor,
@@ -62,6 +65,7 @@ export function actorInfo(
     address: actor.address,
     partition: processor.id,
     status: statusOf(actor),
+    ...(actor.isEnding && { reason: ENDING_REASON }),
     ...(creditWait && { reason: creditReason(creditWait.agent) }),
     ...(phase.kind === "quarantined" && { reason: `${phase.code}: ${phase.reason}` }),
     version: actor.revision.version,

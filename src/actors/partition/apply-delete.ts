@@ -1,12 +1,13 @@
 /** Applies the control entries that remove an actor, or the dead letters of a deleted agent. */
 import { agentOf } from "../message/address.ts";
 import { receiverOf } from "../message/envelope.ts";
-import type { ControlFollowUp } from "./control-follow-up.ts";
+import { closeSockets, type ControlFollowUp } from "./control-follow-up.ts";
 import type { Control } from "./control.ts";
 import { type Actor, IDLE, rootOf } from "./state/actor.ts";
 import type { PartitionState } from "./state/partition-state.ts";
 import { dropRestorePoint } from "./state/restore-point.ts";
 import { markErased } from "./state/sleepers.ts";
+import { inheritedSocketKeys } from "./state/socket-events.ts";
 
 const DELETED = { code: "ACTOR_DELETED", reason: "the actor was deleted" } as const;
 
@@ -21,7 +22,9 @@ export function applyDeletion(
   }
   markErased(state, control.actor);
   const actor = state.actorByAddress(control.actor);
-  state.agents.get(agentOf(control.actor))?.restoreOutcome?.forget(control.actor);
+  const share = state.agents.get(agentOf(control.actor));
+  share?.restoreOutcome?.forget(control.actor);
+  if (share !== undefined) closeSockets(state, share, control.actor, "ended", follow);
   if (actor !== undefined) removeWhole(state, actor, follow);
   // Dead letters and the replies kept for deduplication can exist even if the actor does not.
   dropDeadLetters(state, (receiver) => receiver === control.actor);
@@ -40,7 +43,7 @@ function dropDeadLetters(
 /** Ends an actor that has no open handlers. Messages that wait for it go to a new actor, which takes over its object. */
 export function endActor(
   state: PartitionState,
-  { actor: address, socketEnds = 0 }: { readonly actor: string; readonly socketEnds?: number },
+  { actor: address }: { readonly actor: string },
   follow: ControlFollowUp,
 ): void {
   const share = state.agents.get(agentOf(address))!;
@@ -48,18 +51,15 @@ export function endActor(
   share.restoreOutcome?.forget(address);
   const actor = state.actorByAddress(address);
   if (actor === undefined) return;
-  // Compiled agents don't list their WebSockets.
-  const mayHaveSockets =
-    !actor.hasPromises && actor.revision.manifest.http.some(({ websocket }) => websocket);
-  if (mayHaveSockets || state.socketKeys.has(actor)) follow.resetRooms.push(actor);
+  closeSockets(state, share, address, "ended", follow);
   // Removes the fired timers first, because a reset of the memory would make dead letters of them.
   while (actor.answers.first !== undefined) state.consume(actor, actor.answers.first.seq);
-  if (actor.inbox.length === socketEnds) {
+  if (actor.inbox.length === 0) {
     removeWhole(state, actor, follow);
     actor.agent.countActor(state.id, -1);
     return;
   }
-  dropStoredData(state, actor, follow);
+  dropStoredData(state, actor, follow, inheritedSocketKeys(actor));
   for (const ask of actor.asks.values()) state.takeAsk(ask);
   for (const id of actor.timers.keys()) state.takeTimer(actor, id);
   actor.pin = actor.flags = actor.blockingTimers = actor.lastAnswers = undefined;
@@ -73,10 +73,16 @@ export function endActor(
   follow.wake.push(actor);
 }
 
-function dropStoredData(state: PartitionState, actor: Actor, follow: ControlFollowUp): void {
+function dropStoredData(
+  state: PartitionState,
+  actor: Actor,
+  follow: ControlFollowUp,
+  kept?: ReadonlySet<string>,
+): void {
   if (actor.restorePoint !== undefined) follow.dropped.push(actor.restorePoint.saved);
   dropRestorePoint(actor);
-  for (const key of actor.state.keys()) state.putState(actor, key, undefined);
+  for (const key of actor.state.keys())
+    if (kept?.has(key) !== true) state.putState(actor, key, undefined);
 }
 
 function removeWhole(state: PartitionState, actor: Actor, follow: ControlFollowUp): void {

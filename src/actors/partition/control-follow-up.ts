@@ -1,5 +1,6 @@
 import { supports } from "../../base/cluster-version.ts";
-import { type Actor, type RootMessage, rootOf } from "./state/actor.ts";
+import type { RoomEnd } from "./mail/reader-mail.ts";
+import { type Actor, hasPromises, type RootMessage, rootOf } from "./state/actor.ts";
 import type { AgentShare } from "./state/agent-share.ts";
 import type { Delivery, PartitionState } from "./state/partition-state.ts";
 import type { PendingMessage } from "./state/pending-message.ts";
@@ -29,8 +30,8 @@ export interface ControlFollowUp {
   readonly failures: { sender: string; root: RootMessage; code: string; reason: string }[];
   /** Messages whose handlers an operator has ended. If such a handler was streaming its reply, the stream is marked as interrupted. */
   readonly interrupted: { sender: string; root: RootMessage }[];
-  /** Actors that have WebSockets, and whose memory was reset or replaced. */
-  readonly resetRooms: Actor[];
+  /** Actors whose WebSockets must be closed. */
+  readonly closedRooms: { readonly address: string; readonly cause: RoomEnd }[];
   /** The numbers of asks and timers that a reset has ended, for each actor. They are reported in the agent's log. */
   readonly endedWork: { address: string; asks: number; timers: number }[];
   /** The message to send if the entry runs a schedule. */
@@ -49,7 +50,7 @@ export function emptyFollowUp(atMs: number): ControlFollowUp {
     cancelled: [],
     failures: [],
     interrupted: [],
-    resetRooms: [],
+    closedRooms: [],
     endedWork: [],
     scheduled: undefined,
   };
@@ -80,12 +81,30 @@ export function clearActor(
     follow.failures.push({ sender: actor.address, root: handler.root, ...failure });
     follow.interrupted.push({ sender: actor.address, root: handler.root });
   }
-  if (state.socketKeys.has(actor)) follow.resetRooms.push(actor);
+  if (state.socketKeys.has(actor))
+    follow.closedRooms.push({ address: actor.address, cause: "replaced" });
   state.resetMemory(actor, follow.atMs);
   follow.dropped.push(actor);
   // The actor's handlers have ended, so its upgrade deadline may no longer apply.
   follow.outdated.push(actor);
   follow.wake.push(actor);
+}
+
+/** Closes the WebSockets of an actor that is about to be removed. They would otherwise get the broadcasts of the next actor at its address. */
+export function closeSockets(
+  state: PartitionState,
+  share: AgentShare,
+  address: string,
+  cause: RoomEnd,
+  follow: ControlFollowUp,
+): void {
+  const actor = state.actorByAddress(address);
+  const { revision } = actor ?? share;
+  // A compiled agent need not list its sockets, so its actor can have some even while it sleeps.
+  const mayHaveUnlisted =
+    !hasPromises(revision) && revision.manifest.http.some(({ websocket }) => websocket);
+  if (mayHaveUnlisted || (actor !== undefined && state.socketKeys.has(actor)))
+    follow.closedRooms.push({ address, cause });
 }
 
 /** Removes all actors of an agent. Their open handlers fail, and their messages become dead letters. */
@@ -99,6 +118,7 @@ export function removeActors(
   const withCallbacks: string[] = [];
   for (const actor of share.actors) {
     const sender = actor.address;
+    closeSockets(state, share, sender, "agent-deleted", follow);
     dropRestorePoint(actor);
     if (actor.hasPromises && actor.timersFired > 0) withCallbacks.push(sender);
     if (supports(state.clusterVersion, "handlerLetters")) {

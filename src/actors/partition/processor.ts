@@ -188,10 +188,15 @@ export class PartitionProcessor {
   get tickInMs(): number {
     if (this.crashSuspects.isWaiting) return 0;
     const { timerQueue, askDeadlines, time } = this.state;
-    const { upgrades, backoff } = this;
+    const { upgrades, backoff, turns } = this;
     const { isPaused } = this.oldWork;
     const deadlineMs = isPaused ? Infinity : askDeadlines.minKey;
-    const servedMs = Math.min(deadlineMs, backoff.minKey, upgrades.nextTickMs);
+    const servedMs = Math.min(
+      deadlineMs,
+      backoff.minKey,
+      upgrades.nextTickMs,
+      turns.endings.nextTickMs,
+    );
     const dueMs = Math.min(
       isPaused ? Infinity : timerQueue.minKey,
       this.quietEndMs,
@@ -212,11 +217,12 @@ export class PartitionProcessor {
     return Math.max(time.entryMs, time.elapsedMs) + QUIET_MS_MAX;
   }
 
-  /** Handles everything that is due: delayed retries, timers, deadlines of asks, and upgrades. */
+  /** Handles everything that is due: delayed retries, timers, and the deadlines of asks, upgrades and `destroy`. */
   tick(): void {
     const servedMs = this.clock.servedMs();
     this.crashSuspects.tick();
     this.upgrades.tick();
+    this.turns.endings.tick();
     this.endBackoffs(servedMs);
     if (!this.oldWork.isPaused) {
       this.fireTimers(this.clock.elapsedMs());

@@ -6,7 +6,7 @@ import type { ControlFollowUp } from "./control-follow-up.ts";
 import { addressOf, type Control, encodeControl } from "./control.ts";
 import { SMALL_ENTRY_BYTES } from "./frames/open-frame.ts";
 import { futileRetryRefusal } from "./intake/retry-admission.ts";
-import { interruptStream, resetSockets } from "./mail/reader-mail.ts";
+import { interruptStream, closeRoom } from "./mail/reader-mail.ts";
 import type { PartitionProcessor } from "./processor.ts";
 import type { Unreadable } from "./state/index/reading.ts";
 import type { PendingAsk } from "./state/actor.ts";
@@ -114,7 +114,7 @@ export function followUp(host: PartitionProcessor, follow: ControlFollowUp): voi
     mail.failures.sendFailure(sender, root, code, reason);
   }
   for (const { sender, root } of follow.interrupted) interruptStream(host, sender, root);
-  for (const actor of follow.resetRooms) resetSockets(host, actor);
+  for (const { address, cause } of follow.closedRooms) closeRoom(host, address, cause);
   for (const delivery of follow.deliveries) mail.delivered(delivery);
   for (const actor of follow.outdated) upgrades.review(actor);
   for (const actor of follow.hastened) upgrades.hasten(actor);

@@ -73,7 +73,7 @@ export class AgentAdmin implements AgentOperations {
   }
 
   async deploy(request: DeployRequest): Promise<DeployResult> {
-    const { record, shares, ...deployed } = await this.deployer.deploy(request);
+    const { record, shares, warnings = [], ...deployed } = await this.deployer.deploy(request);
     if (deployed.changed) void this.removeUnused();
     const { actorsWithOpenHandlers, actorsWithTimers } = deployed.impact;
     if (actorsWithOpenHandlers + actorsWithTimers > 0) {
@@ -86,6 +86,7 @@ export class AgentAdmin implements AgentOperations {
       warnings: [
         ...routeWarnings(revision.manifest, revision.features ?? []),
         ...receiverWarnings(revision),
+        ...warnings,
       ],
       rollout: isRolling(record) ? await this.rollouts.describe(record) : undefined,
       ...deployed,

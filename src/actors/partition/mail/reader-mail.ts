@@ -17,20 +17,26 @@ import {
 } from "../../message/socket-headers.ts";
 import { INTERRUPTED_HEADER, SOCKET_PREFIX, STREAM_PREFIX } from "../../message/web-headers.ts";
 import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
-import type { Actor, RootMessage } from "../state/actor.ts";
+import type { RootMessage } from "../state/actor.ts";
 import type { MailHost } from "./mail.ts";
 
 type Writer = Pick<MailHost, "state" | "frames">;
 
-/** Closes all WebSockets of an actor whose state was replaced, because their clients still show the old state. */
-export function resetSockets(host: Writer, { address }: Actor): void {
+const ROOM_ENDS = {
+  replaced: [CLOSE_UNKNOWN, "SOCKET_EXPIRED: The state of the actor was replaced."],
+  ended: [CLOSE_UNKNOWN, "SOCKET_EXPIRED: The actor has ended."],
+  "agent-deleted": [4404, "UNKNOWN_PATH: The agent was deleted."],
+} as const;
+
+export type RoomEnd = keyof typeof ROOM_ENDS;
+
+/** Closes all WebSockets of an actor whose state is gone, because their clients still show it. */
+export function closeRoom(host: Writer, address: string, cause: RoomEnd): void {
+  const [code, reason] = ROOM_ENDS[cause];
   write(host, {
     sender: address,
     receiver: `${SOCKET_PREFIX}*`,
-    headers: {
-      [SOCKET_CODE_HEADER]: String(CLOSE_UNKNOWN),
-      [SOCKET_REASON_HEADER]: "SOCKET_EXPIRED: The state of the actor was replaced.",
-    },
+    headers: { [SOCKET_CODE_HEADER]: String(code), [SOCKET_REASON_HEADER]: reason },
   });
 }
 

@@ -10,7 +10,7 @@ import { TURN_OVERHEAD_BYTES, type UpgradeFields } from "../../../storage/frame-
 import { agentOf, hashAddressText } from "../../message/address.ts";
 import { SOCKET_KEY_PREFIX } from "../../message/socket-headers.ts";
 import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
-import { interruptStream, resetSockets } from "../mail/reader-mail.ts";
+import { closeRoom, interruptStream } from "../mail/reader-mail.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import type { Actor } from "../state/actor.ts";
 import { growthRefusal, newActorRefusal, type QuotaRefusal } from "../state/quota-use.ts";
@@ -247,7 +247,7 @@ export class Replacements {
       mail.failures.sendFailure(address, handler.root, code, reason);
       interruptStream(this.#host, address, handler.root);
     }
-    if (state.socketKeys.has(actor)) resetSockets(this.#host, actor);
+    if (state.socketKeys.has(actor)) closeRoom(this.#host, actor.address, "replaced");
     upgrades.review(actor);
     turns.wake(actor);
     crashSuspects.review();

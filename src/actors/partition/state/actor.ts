@@ -14,6 +14,7 @@ import { MessageQueue } from "./message-queue.ts";
 import { correlationOf, type PendingMessage } from "./pending-message.ts";
 import { mustRestore } from "./pending-restore.ts";
 import type { RestorePoint } from "./restore-point.ts";
+import { closingSocketKeys, isSocketUpkeep } from "./socket-events.ts";
 import { TurnIndex } from "./turn-index.ts";
 import type { TurnLog } from "./turn-index.ts";
 import type { ActorFlags } from "./flags/actor-flags.ts";
@@ -234,6 +235,8 @@ export class Actor {
   firstPosition = 0;
   /** Set by a turn that has called `destroy`. The actor takes no new message, and ends as soon as `mayEnd` is true. */
   isEnding = false;
+  /** Time on the `servedMs` clock until which an ending actor may finish its work (see ../turns/endings.ts). Only used in live processing. */
+  endDeadline: { readonly atMs: number; hasPassed: boolean } | undefined = undefined;
   /** Set whenever the actor is looked up or gets work. A batch of sleepers clears it, to learn whether its stored record is still true. */
   isUsed = false;
   flags: ActorFlags | undefined = undefined;
@@ -491,11 +494,24 @@ export class Actor {
     return this.revision.manifest.reentrant && !this.isEnding;
   }
 
-  /** Whether the actor has destroyed itself, and has finished its handlers and HTTP calls. Its timers don't matter. A due restore undoes the call. */
+  /** Whether the actor has destroyed itself, and has finished its handlers, HTTP calls and sockets. Its timers don't matter. A due restore undoes the call. */
   get mayEnd(): boolean {
     if (!this.isEnding || this.handlers.size > 0 || mustRestore(this)) return false;
-    if (this.asks.values().some(({ request }) => request !== undefined)) return false;
-    return Iterator.from(this.answers).every(({ flags }) => (flags & FLAG_TIMER) !== 0);
+    if (Iterator.from(this.answers).some(({ flags }) => (flags & FLAG_TIMER) === 0)) return false;
+    if (this.endDeadline?.hasPassed === true) return this.#socketUpkeep === undefined;
+    if (this.openCalls > 0 || this.#socketUpkeep !== undefined) return false;
+    // If a message waits, the next actor takes over the closing sockets.
+    return this.inbox.length > 0 || closingSocketKeys(this).next().done === true;
+  }
+
+  /** The first message, if an ending actor still handles it. The next actor would be created for nothing else. */
+  get #socketUpkeep(): PendingMessage | undefined {
+    const { first } = this.inbox;
+    return first !== undefined && isSocketUpkeep(this, first) ? first : undefined;
+  }
+
+  get openCalls(): number {
+    return this.asks.values().reduce((count, { request }) => count + (request ? 1 : 0), 0);
   }
 
   get pendingMessages(): number {
@@ -510,9 +526,9 @@ export class Actor {
     const answer = this.answers.first;
     // A cancel message comes first: the guest must not continue a handler that the host has ended.
     if (answer !== undefined && (answer.flags & FLAG_CANCEL) !== 0) return answer;
-    if (this.isEnding || (this.handlers.size > 0 && !this.isReentrant)) return answer;
+    if (this.handlers.size > 0 && !this.isReentrant) return answer;
     if (mustRestore(this) || this.hasLastAnswers) return answer;
-    return this.nextInOrder();
+    return this.isEnding && this.#socketUpkeep === undefined ? answer : this.nextInOrder();
   }
 
   /** The agent's actors share this limit. So if a deployment raises it, the higher limit also applies to actors that still run an earlier version. */

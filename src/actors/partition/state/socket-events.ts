@@ -1,25 +1,47 @@
-/** Recognises the messages that a node sends for a WebSocket. */
+/** Recognises the messages that a node sends for a WebSocket, and the sockets that outlast a `destroy`. */
 import { FLAG_CLIENT } from "../../message/envelope-codes.ts";
 import { envelopeFlags, findHeader } from "../../message/envelope.ts";
-import { SOCKET_EVENT_HEADER, type SocketEvent } from "../../message/socket-headers.ts";
+import {
+  SOCKET_EVENT_HEADER,
+  SOCKET_KEY_PREFIX,
+  type SocketEvent,
+} from "../../message/socket-headers.ts";
 import type { Actor } from "./actor.ts";
+import type { PendingMessage } from "./pending-message.ts";
+import { socketIn, socketKeyOf } from "./socket-keys.ts";
 
 /** Returns the kind of WebSocket event in the message, or undefined if it is not a message that a node has sent for a WebSocket. */
-export function socketEventOf(envelope: Buffer): SocketEvent | undefined {
-  if ((envelopeFlags(envelope, 0) & FLAG_CLIENT) === 0) return undefined;
-  return findHeader(envelope, 0, SOCKET_EVENT_HEADER) as SocketEvent | undefined;
+export function socketEventOf(bytes: Buffer, offset = 0): SocketEvent | undefined {
+  if ((envelopeFlags(bytes, offset) & FLAG_CLIENT) === 0) return undefined;
+  return findHeader(bytes, offset, SOCKET_EVENT_HEADER) as SocketEvent | undefined;
 }
 
 export function isSocketEnd(event: SocketEvent | undefined): boolean {
   return event === "close" || event === "forget";
 }
 
-/** Counts the ends of sockets at the head of the mailbox. They are no reason to create the actor again after `destroy`. */
-export function leadingSocketEnds({ inbox }: Actor): number {
-  let count = 0;
-  for (const { bytes, offset } of inbox) {
-    if (!isSocketEnd(socketEventOf(bytes.subarray(offset)))) break;
-    count++;
-  }
-  return count;
+/** Whether the message brings no new work: it resumes or ends a socket, or is from a socket that the actor has closed, so the SDK drops it. */
+export function isSocketUpkeep({ state }: Actor, { bytes, offset }: PendingMessage): boolean {
+  const event = socketEventOf(bytes, offset);
+  if (event === "message") return isClosing(state.get(socketKeyOf(bytes, offset)));
+  return event === "resume" || isSocketEnd(event);
+}
+
+/** Yields the state keys of the sockets that the actor has closed, and whose clients may still come for the last frames. */
+export function* closingSocketKeys({ state }: Actor): Generator<string> {
+  for (const [key, value] of state)
+    if (key.startsWith(SOCKET_KEY_PREFIX) && isClosing(value)) yield key;
+}
+
+/** Returns the state keys of the sockets that the next actor at the address must know: the closing ones, and those with a message in the mailbox. */
+export function inheritedSocketKeys(actor: Actor): Set<string> {
+  const keys = new Set(closingSocketKeys(actor));
+  // The messages of sockets are never in pages, so a recovery finds the same ones.
+  for (const { bytes, offset } of actor.inbox)
+    if (socketEventOf(bytes, offset) === "message") keys.add(socketKeyOf(bytes, offset));
+  return keys;
+}
+
+function isClosing(value: Uint8Array | undefined): boolean {
+  return socketIn(value)?.closing === true;
 }

@@ -227,16 +227,15 @@ export function isStuck(actor: Actor): boolean {
   if (actor.asks.size > 0 || actor.answers.length > 0) return false;
   // The actor is not stuck if it has a timer that can still fire, or a sleep without end, which the author intended. An
   // interval timer does not count while its tick is being handled, because the next tick comes only after that.
-  if (!actor.isEnding || !actor.revision.manifest.reentrant)
-    return actor.timers.values().every(isHandlingTick);
-  // The handlers probably await a message that no longer comes, and an interval would keep the actor from ending for ever.
-  return actor.timers.values().every(({ everyMs }) => everyMs > 0);
+  return actor.timers.values().every(isHandlingTick);
 }
 
 /** Returns why the handlers of a stuck actor end. */
 export function stuckReason({ deadLetters }: PartitionState, actor: Actor): string {
   const [oldest] = actor.handlers.keys();
   const lost = actor.lostAnswerSeq > oldest! ? deadLetters.get(actor.lostAnswerSeq) : undefined;
+  if (lost === undefined && actor.isEnding)
+    return `${NEVER_SETTLES_REASON}, and its actor takes no new message after destroy`;
   if (lost === undefined) return NEVER_SETTLES_REASON;
   return `${NEVER_SETTLES_REASON}, after a turn that may have continued it failed with ${lost.code} (see its dead letter)`;
 }

@@ -108,6 +108,7 @@ export function applyEffects(
         clearTimer(state, actor, bytes.readBigUInt64LE(at + EFFECT_TIMER_AT_ID));
         break;
       case EFFECT_DESTROY:
+        if (!actor.isEnding) actor.endDeadline = undefined;
         actor.isEnding = true;
         break;
       case EFFECT_HANDLER:

@@ -30,8 +30,8 @@ export type TurnControl =
       readonly revision: number;
       readonly reason: string;
     }
-  /** Removes an actor that has called `destroy`. If messages wait, they go to a new actor, unless there are only the `socketEnds`. */
-  | { readonly kind: "destroy"; readonly actor: string; readonly socketEnds?: number }
+  /** Removes an actor that has called `destroy`. If messages wait, they go to a new actor. */
+  | { readonly kind: "destroy"; readonly actor: string }
   /** Gives the actor the state of its restore point (see ../state/restore-point.ts). */
   | { readonly kind: "restore"; readonly actor: string };
 

@@ -16,7 +16,6 @@ import type { FailureFields } from "../../../storage/frame-codec.ts";
 import { TURN_DONE, TURN_FAILED, TURN_LEFT_OPEN } from "./turn-batch.ts";
 import type { SendCounter, TurnBatch, TurnFailure } from "./turn-batch.ts";
 import { EFFECT_AT_KIND, EFFECT_DESTROY, effectOffsets } from "../../message/effects.ts";
-import { leadingSocketEnds } from "../state/socket-events.ts";
 import { FLAG_CANCEL, FLAG_REPLY } from "../../message/envelope-codes.ts";
 import { shortenRequests } from "../../message/logged-requests.ts";
 import { TurnMetrics } from "../state/turn-metrics.ts";
@@ -28,6 +27,7 @@ import { describeFailedTurn, inputsOfTurn } from "./failed-turn.ts";
 import type { Account } from "./fair-shares.ts";
 import type { FramePipeline } from "../frames/frame-pipeline.ts";
 import { CreditWaits } from "./credit-waits.ts";
+import { Endings } from "./endings.ts";
 import { HostFailures } from "./host-failures.ts";
 import { LongTurns } from "./long-turns.ts";
 import type { Mail, SendRouter } from "../mail/mail.ts";
@@ -80,6 +80,7 @@ const NO_REQUESTS: ReadonlyMap<number, Buffer> = new Map();
 
 export class Turns {
   readonly hostFailures: HostFailures;
+  readonly endings: Endings;
   private readonly host: TurnHost;
   private readonly state: PartitionState;
   private readonly frames: FramePipeline;
@@ -105,6 +106,7 @@ export class Turns {
     this.growth = new StoredGrowth(host.ports.executor, host.state);
     this.credit = new CreditWaits(host);
     this.hostFailures = new HostFailures(host);
+    this.endings = new Endings(host);
     this.longTurns = new LongTurns(host);
     this.counter = { idPrefix: host.state.idPrefix, nextSendNo: 0, freeBytes: 0 };
   }
@@ -113,7 +115,7 @@ export class Turns {
   wake(actor: Actor): void {
     this.host.pressure.measure(actor);
     if (actor.phase.kind !== "idle" || actor.agent.suspended !== undefined) return;
-    const hasWork = actor.next() !== undefined || actor.mayEnd;
+    const hasWork = (actor.isEnding && this.endings.review(actor)) || actor.next() !== undefined;
     if (!hasWork && !this.host.upgrades.isDue(actor) && actor.shortRequests === 0) return;
     actor.phase = READY;
     actor.isUsed = true;
@@ -165,9 +167,9 @@ export class Turns {
     const { upgrades, pressure } = this.host;
     actor.isQueued = false;
     if (actor.phase.kind !== "ready") return false;
-    if (actor.mayEnd) {
+    if (actor.isEnding && this.endings.review(actor)) {
       actor.phase = IDLE;
-      this.endIfDestroyed(actor);
+      this.endings.advance(actor);
       return false;
     }
     // Must run before `actor.next()`: once an upgrade deadline has passed, `isDue` sets `lastAnswers`, which changes the next message.
@@ -233,7 +235,7 @@ export class Turns {
     const isWatched = this.credit.watch(actor) || mayNotGrow;
     if (this.longTurns.tryStart(actor, next)) return;
     const single = actor.handlers.size > 0 || actor.answers.length > 0 || actor.guardedTurns > 0;
-    const most = single || isWatched ? 1 : QUANTUM;
+    const most = single || isWatched || actor.isEnding ? 1 : QUANTUM;
     let message: PendingMessage | undefined = next;
     for (let k = 0; k < most && message !== undefined && !batch.isFull; k++) {
       if (k > 0 && (actor.inbox.endsFront(message) || !this.host.crashSuspects.mayRun(message)))
@@ -441,15 +443,7 @@ export class Turns {
     this.mail.failures.disposeUndelivered();
     if (message.isCrashSuspect) this.host.crashSuspects.hasResult(message);
     // Does not leave this to the next batch, so that the entry is in the same frame as the reply.
-    this.endIfDestroyed(actor);
-  }
-
-  private endIfDestroyed(actor: Actor): void {
-    if (!actor.mayEnd) return;
-    // The entry has the count, because a recovery may have other parts of the mailbox in pages.
-    const socketEnds = leadingSocketEnds(actor);
-    const control = { kind: "destroy", actor: actor.address } as const;
-    this.host.control(socketEnds > 0 ? { ...control, socketEnds } : control);
+    if (actor.isEnding) this.endings.endIfDone(actor);
   }
 
   private finish(

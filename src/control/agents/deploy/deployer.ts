@@ -13,11 +13,12 @@ import {
   neededFeatures,
   newestRevision,
   refuseExpiryOfSockets,
+  soonerExpiry,
   wayBetween,
 } from "../../../actors/agent/index.ts";
 import { invariant } from "../../../base/assert.ts";
 import { sum } from "../../../base/collections/long-lists.ts";
-import { invalidManifest } from "../../../base/errors.ts";
+import { type Finding, invalidManifest } from "../../../base/errors.ts";
 import type { NodeLimits } from "../../../base/config/config-schema.ts";
 import { namedMemoryPages } from "../../../base/config/named-memory.ts";
 import type { RehearsalReport } from "../../../gen/caxton/v1/rehearsal.ts";
@@ -74,6 +75,7 @@ export interface Deployed {
   readonly stages: readonly DeployStage[];
   readonly impact: DeployImpact;
   readonly upgrade?: UpgradePreview | undefined;
+  readonly warnings?: readonly Finding[];
   readonly rehearsal?: RehearsalReport | undefined;
   readonly differences?: readonly Difference[] | undefined;
   /** The agent's state in each partition, after the deployment. */
@@ -314,7 +316,9 @@ export class Deployer {
     await registry.endDeployment(revision.id);
     const shares = await controller.sharesOf(agent);
     const impact = isDry ? impactOf([], []) : impactOf(request.resetMemory ? existing : [], shares);
-    const result = { record, changed: true, stages, impact, upgrade, shares };
+    const hasActors = stable !== undefined && existing.some(({ actors }) => actors > 0);
+    const warnings = hasActors ? soonerExpiry(stable.manifest, manifest) : [];
+    const result = { record, changed: true, stages, impact, upgrade, warnings, shares };
     if (!isDry || before === undefined) return result;
     const original = await registry.blob(newest!.originalSha256);
     const old = { manifest: newest!.manifest, language: before.language, original };

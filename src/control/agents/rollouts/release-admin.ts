@@ -6,6 +6,7 @@ import {
   fullName,
   groupPartitionFindings,
   isRolling,
+  soonerExpiry,
 } from "../../../actors/agent/index.ts";
 import type {
   ActorInfo,
@@ -90,7 +91,7 @@ export class ReleaseAdmin implements ReleaseOperations {
   }
 
   /** Returns the record after the rollback. Returns `before` if the rollback has already happened, so that a retry does not go back one more version. */
-  #rolledBack(before: AgentRecord, { to, restore }: RollbackRequest): AgentRecord {
+  #rolledBack(before: AgentRecord, { to, restore, allowExpiry }: RollbackRequest): AgentRecord {
     const { registry } = this.#ports;
     const nowMs = this.#ports.nowMs();
     const versions = new AgentVersions(registry, before);
@@ -102,8 +103,13 @@ export class ReleaseAdmin implements ReleaseOperations {
       next = rollBackRollout(before, "aborted", reason, nowMs);
     }
     if (target.revision !== before.revision) {
-      checkDurability(registry.revision(before.revision), registry.revision(target.revision));
-      checkGroups(registry.revision(target.revision), this.#ports.partitions.count);
+      const [current, wanted] = [
+        registry.revision(before.revision),
+        registry.revision(target.revision),
+      ];
+      checkDurability(current, wanted);
+      if (allowExpiry !== true) checkExpiry(current, wanted);
+      checkGroups(wanted, this.#ports.partitions.count);
       const isBack = target.revision < before.revision;
       next = switchTo(next, { ...target, deployedAtMs: nowMs }, isBack ? reason : undefined);
     }
@@ -210,6 +216,16 @@ function checkDurability(current: AgentRevision, wanted: AgentRevision): void {
   if (now === then) return;
   const text = `Version ${shortVersion(wanted.version)} is ${then}, and ${current.agent} is ${now} now.`;
   throw new CaxtonError("VERSION_INCOMPATIBLE", text);
+}
+
+/** A rollback is meant to undo code, so the operator may not expect that it removes idle actors for good. */
+function checkExpiry(current: AgentRevision, wanted: AgentRevision): void {
+  const findings = soonerExpiry(current.manifest, wanted.manifest);
+  if (findings.length === 0) return;
+  const hint =
+    "Add --allow-expiry to accept that, or deploy the wanted code with the present time.";
+  const text = `Version ${shortVersion(wanted.version)} lets actors expire sooner than the present one.`;
+  throw new CaxtonError("VERSION_INCOMPATIBLE", text, { findings, hint });
 }
 
 /** The version may have been deployed before the partitions were split. */

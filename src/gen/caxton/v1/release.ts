@@ -106,6 +106,8 @@ export interface RollBackAgentRequest {
   to: string;
   /** Give actors the state that they had before their upgrade. They lose what they have done since. */
   restore: boolean;
+  /** Accept a version with a shorter `spec.expireAfterIdleMs`. Actors that have been idle for that long are removed. */
+  allowExpiry: boolean;
 }
 
 export interface RollBackAgentResponse {
@@ -933,7 +935,7 @@ export const ListVersionsResponse: MessageFns<ListVersionsResponse> = {
 };
 
 function createBaseRollBackAgentRequest(): RollBackAgentRequest {
-  return { namespace: "", name: "", to: "", restore: false };
+  return { namespace: "", name: "", to: "", restore: false, allowExpiry: false };
 }
 
 export const RollBackAgentRequest: MessageFns<RollBackAgentRequest> = {
@@ -949,6 +951,9 @@ export const RollBackAgentRequest: MessageFns<RollBackAgentRequest> = {
     }
     if (message.restore !== false) {
       writer.uint32(32).bool(message.restore);
+    }
+    if (message.allowExpiry !== false) {
+      writer.uint32(40).bool(message.allowExpiry);
     }
     return writer;
   },
@@ -998,6 +1003,14 @@ export const RollBackAgentRequest: MessageFns<RollBackAgentRequest> = {
             message.restore = reader.bool();
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.allowExpiry = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1019,6 +1032,7 @@ export const RollBackAgentRequest: MessageFns<RollBackAgentRequest> = {
     message.name = object.name ?? "";
     message.to = object.to ?? "";
     message.restore = object.restore ?? false;
+    message.allowExpiry = object.allowExpiry ?? false;
     return message;
   },
 };

@@ -114,14 +114,14 @@ test.for(["", "reentrant: true"])(
   (spec) => {
     const driver = shard(spec);
     fill(driver);
-    driver.submit(ANNA, `destroy-wait 1 ${DAY_MS}`);
+    driver.submit(ANNA, "destroy-wait 1 60000");
     driver.submit(ANNA, "put next 1");
     driver.settle();
     driver.unload();
     checkpointNow(driver);
     driver.restart();
     expect(infoOf(driver, ANNA)).toMatchObject({ status: "open", mailboxMessages: 1 });
-    pass(driver, DAY_MS);
+    pass(driver, 60_000);
     expect([valueOf(driver, ANNA, "key"), valueOf(driver, ANNA, "next")]).toEqual([undefined, "1"]);
     expect(lettersIn(driver)).toEqual([]);
     expectSameAsLog(driver);

@@ -15,7 +15,7 @@ _sym_db = _symbol_database.Default()
 from caxton_client.v1 import actor_pb2 as caxton__client_dot_v1_dot_actor__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1e\x63\x61xton_client/v1/release.proto\x12\tcaxton.v1\x1a\x1c\x63\x61xton_client/v1/actor.proto\"|\n\x0c\x41gentVersion\x12\x0f\n\x07version\x18\x01 \x01(\t\x12\x0c\n\x04role\x18\x02 \x01(\t\x12\x16\n\x0e\x64\x65ployed_at_ms\x18\x03 \x01(\x03\x12\x0e\n\x06\x61\x63tors\x18\x04 \x01(\x03\x12\x15\n\rpinned_actors\x18\x05 \x01(\x03\x12\x0e\n\x06reason\x18\x06 \x01(\t\"\xa2\x02\n\x07Rollout\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\r\n\x05state\x18\x03 \x01(\t\x12\x0f\n\x07version\x18\x04 \x01(\t\x12\x18\n\x10previous_version\x18\x05 \x01(\t\x12\x0c\n\x04step\x18\x06 \x01(\r\x12\r\n\x05steps\x18\x07 \x01(\r\x12\x0f\n\x07percent\x18\x08 \x01(\x01\x12\x15\n\rstarted_at_ms\x18\t \x01(\x03\x12\x15\n\rhold_until_ms\x18\n \x01(\x03\x12\x0e\n\x06reason\x18\x0b \x01(\t\x12\'\n\x06stable\x18\x0c \x01(\x0b\x32\x17.caxton.v1.VersionUsage\x12\'\n\x06\x63\x61nary\x18\r \x01(\x0b\x32\x17.caxton.v1.VersionUsage\"@\n\x0cVersionUsage\x12\x10\n\x08messages\x18\x01 \x01(\x03\x12\x10\n\x08\x66\x61ilures\x18\x02 \x01(\x03\x12\x0c\n\x04\x66uel\x18\x03 \x01(\x01\"\x8c\x01\n\rStayingActors\x12\x0f\n\x07version\x18\x01 \x01(\t\x12\x0e\n\x06reason\x18\x02 \x01(\t\x12\x0e\n\x06\x61\x63tors\x18\x03 \x01(\x03\x12\x10\n\x08\x65xamples\x18\x04 \x03(\t\x12\x0e\n\x06\x64\x65tail\x18\x05 \x01(\t\x12\x18\n\x0bwait_ms_max\x18\x06 \x01(\x03H\x00\x88\x01\x01\x42\x0e\n\x0c_wait_ms_max\"n\n\x0eRestoredActors\x12\x10\n\x08restored\x18\x01 \x01(\x03\x12\x12\n\nunrestored\x18\x02 \x01(\x03\x12\x1b\n\x13unrestored_examples\x18\x03 \x03(\t\x12\x19\n\x11restored_at_unpin\x18\x04 \x01(\x03\"6\n\x13ListVersionsRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\"A\n\x14ListVersionsResponse\x12)\n\x08versions\x18\x01 \x03(\x0b\x32\x17.caxton.v1.AgentVersion\"T\n\x14RollBackAgentRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\n\n\x02to\x18\x03 \x01(\t\x12\x0f\n\x07restore\x18\x04 \x01(\x08\"\xc4\x01\n\x15RollBackAgentResponse\x12\x0f\n\x07version\x18\x01 \x01(\t\x12\x18\n\x10previous_version\x18\x02 \x01(\t\x12\x0f\n\x07\x63hanged\x18\x03 \x01(\x08\x12\x18\n\x10\x61\x63tors_returning\x18\x04 \x01(\x03\x12)\n\x07staying\x18\x05 \x03(\x0b\x32\x18.caxton.v1.StayingActors\x12*\n\x07restore\x18\x06 \x01(\x0b\x32\x19.caxton.v1.RestoredActors\"4\n\x11GetRolloutRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\"9\n\x12GetRolloutResponse\x12#\n\x07rollout\x18\x01 \x01(\x0b\x32\x12.caxton.v1.Rollout\"6\n\x13PauseRolloutRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\";\n\x14PauseRolloutResponse\x12#\n\x07rollout\x18\x01 \x01(\x0b\x32\x12.caxton.v1.Rollout\"7\n\x14ResumeRolloutRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\"<\n\x15ResumeRolloutResponse\x12#\n\x07rollout\x18\x01 \x01(\x0b\x32\x12.caxton.v1.Rollout\"8\n\x15PromoteRolloutRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\"=\n\x16PromoteRolloutResponse\x12#\n\x07rollout\x18\x01 \x01(\x0b\x32\x12.caxton.v1.Rollout\"6\n\x13\x41\x62ortRolloutRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\"f\n\x14\x41\x62ortRolloutResponse\x12#\n\x07rollout\x18\x01 \x01(\x0b\x32\x12.caxton.v1.Rollout\x12)\n\x07staying\x18\x02 \x03(\x0b\x32\x18.caxton.v1.StayingActors\"3\n\x0fPinActorRequest\x12\x0f\n\x07\x61\x64\x64ress\x18\x01 \x01(\t\x12\x0f\n\x07version\x18\x02 \x01(\t\"E\n\x10PinActorResponse\x12\x1f\n\x05\x61\x63tor\x18\x01 \x01(\x0b\x32\x10.caxton.v1.Actor\x12\x10\n\x08restores\x18\x02 \x01(\x08\"$\n\x11UnpinActorRequest\x12\x0f\n\x07\x61\x64\x64ress\x18\x01 \x01(\t\"G\n\x12UnpinActorResponse\x12\x1f\n\x05\x61\x63tor\x18\x01 \x01(\x0b\x32\x10.caxton.v1.Actor\x12\x10\n\x08restores\x18\x02 \x01(\x08\x32\xef\x05\n\x0eReleaseService\x12Q\n\x0cListVersions\x12\x1e.caxton.v1.ListVersionsRequest\x1a\x1f.caxton.v1.ListVersionsResponse\"\x00\x12T\n\rRollBackAgent\x12\x1f.caxton.v1.RollBackAgentRequest\x1a .caxton.v1.RollBackAgentResponse\"\x00\x12K\n\nGetRollout\x12\x1c.caxton.v1.GetRolloutRequest\x1a\x1d.caxton.v1.GetRolloutResponse\"\x00\x12Q\n\x0cPauseRollout\x12\x1e.caxton.v1.PauseRolloutRequest\x1a\x1f.caxton.v1.PauseRolloutResponse\"\x00\x12T\n\rResumeRollout\x12\x1f.caxton.v1.ResumeRolloutRequest\x1a .caxton.v1.ResumeRolloutResponse\"\x00\x12W\n\x0ePromoteRollout\x12 .caxton.v1.PromoteRolloutRequest\x1a!.caxton.v1.PromoteRolloutResponse\"\x00\x12Q\n\x0c\x41\x62ortRollout\x12\x1e.caxton.v1.AbortRolloutRequest\x1a\x1f.caxton.v1.AbortRolloutResponse\"\x00\x12\x45\n\x08PinActor\x12\x1a.caxton.v1.PinActorRequest\x1a\x1b.caxton.v1.PinActorResponse\"\x00\x12K\n\nUnpinActor\x12\x1c.caxton.v1.UnpinActorRequest\x1a\x1d.caxton.v1.UnpinActorResponse\"\x00\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1e\x63\x61xton_client/v1/release.proto\x12\tcaxton.v1\x1a\x1c\x63\x61xton_client/v1/actor.proto\"|\n\x0c\x41gentVersion\x12\x0f\n\x07version\x18\x01 \x01(\t\x12\x0c\n\x04role\x18\x02 \x01(\t\x12\x16\n\x0e\x64\x65ployed_at_ms\x18\x03 \x01(\x03\x12\x0e\n\x06\x61\x63tors\x18\x04 \x01(\x03\x12\x15\n\rpinned_actors\x18\x05 \x01(\x03\x12\x0e\n\x06reason\x18\x06 \x01(\t\"\xa2\x02\n\x07Rollout\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\r\n\x05state\x18\x03 \x01(\t\x12\x0f\n\x07version\x18\x04 \x01(\t\x12\x18\n\x10previous_version\x18\x05 \x01(\t\x12\x0c\n\x04step\x18\x06 \x01(\r\x12\r\n\x05steps\x18\x07 \x01(\r\x12\x0f\n\x07percent\x18\x08 \x01(\x01\x12\x15\n\rstarted_at_ms\x18\t \x01(\x03\x12\x15\n\rhold_until_ms\x18\n \x01(\x03\x12\x0e\n\x06reason\x18\x0b \x01(\t\x12\'\n\x06stable\x18\x0c \x01(\x0b\x32\x17.caxton.v1.VersionUsage\x12\'\n\x06\x63\x61nary\x18\r \x01(\x0b\x32\x17.caxton.v1.VersionUsage\"@\n\x0cVersionUsage\x12\x10\n\x08messages\x18\x01 \x01(\x03\x12\x10\n\x08\x66\x61ilures\x18\x02 \x01(\x03\x12\x0c\n\x04\x66uel\x18\x03 \x01(\x01\"\x8c\x01\n\rStayingActors\x12\x0f\n\x07version\x18\x01 \x01(\t\x12\x0e\n\x06reason\x18\x02 \x01(\t\x12\x0e\n\x06\x61\x63tors\x18\x03 \x01(\x03\x12\x10\n\x08\x65xamples\x18\x04 \x03(\t\x12\x0e\n\x06\x64\x65tail\x18\x05 \x01(\t\x12\x18\n\x0bwait_ms_max\x18\x06 \x01(\x03H\x00\x88\x01\x01\x42\x0e\n\x0c_wait_ms_max\"n\n\x0eRestoredActors\x12\x10\n\x08restored\x18\x01 \x01(\x03\x12\x12\n\nunrestored\x18\x02 \x01(\x03\x12\x1b\n\x13unrestored_examples\x18\x03 \x03(\t\x12\x19\n\x11restored_at_unpin\x18\x04 \x01(\x03\"6\n\x13ListVersionsRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\"A\n\x14ListVersionsResponse\x12)\n\x08versions\x18\x01 \x03(\x0b\x32\x17.caxton.v1.AgentVersion\"j\n\x14RollBackAgentRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\n\n\x02to\x18\x03 \x01(\t\x12\x0f\n\x07restore\x18\x04 \x01(\x08\x12\x14\n\x0c\x61llow_expiry\x18\x05 \x01(\x08\"\xc4\x01\n\x15RollBackAgentResponse\x12\x0f\n\x07version\x18\x01 \x01(\t\x12\x18\n\x10previous_version\x18\x02 \x01(\t\x12\x0f\n\x07\x63hanged\x18\x03 \x01(\x08\x12\x18\n\x10\x61\x63tors_returning\x18\x04 \x01(\x03\x12)\n\x07staying\x18\x05 \x03(\x0b\x32\x18.caxton.v1.StayingActors\x12*\n\x07restore\x18\x06 \x01(\x0b\x32\x19.caxton.v1.RestoredActors\"4\n\x11GetRolloutRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\"9\n\x12GetRolloutResponse\x12#\n\x07rollout\x18\x01 \x01(\x0b\x32\x12.caxton.v1.Rollout\"6\n\x13PauseRolloutRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\";\n\x14PauseRolloutResponse\x12#\n\x07rollout\x18\x01 \x01(\x0b\x32\x12.caxton.v1.Rollout\"7\n\x14ResumeRolloutRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\"<\n\x15ResumeRolloutResponse\x12#\n\x07rollout\x18\x01 \x01(\x0b\x32\x12.caxton.v1.Rollout\"8\n\x15PromoteRolloutRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\"=\n\x16PromoteRolloutResponse\x12#\n\x07rollout\x18\x01 \x01(\x0b\x32\x12.caxton.v1.Rollout\"6\n\x13\x41\x62ortRolloutRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\"f\n\x14\x41\x62ortRolloutResponse\x12#\n\x07rollout\x18\x01 \x01(\x0b\x32\x12.caxton.v1.Rollout\x12)\n\x07staying\x18\x02 \x03(\x0b\x32\x18.caxton.v1.StayingActors\"3\n\x0fPinActorRequest\x12\x0f\n\x07\x61\x64\x64ress\x18\x01 \x01(\t\x12\x0f\n\x07version\x18\x02 \x01(\t\"E\n\x10PinActorResponse\x12\x1f\n\x05\x61\x63tor\x18\x01 \x01(\x0b\x32\x10.caxton.v1.Actor\x12\x10\n\x08restores\x18\x02 \x01(\x08\"$\n\x11UnpinActorRequest\x12\x0f\n\x07\x61\x64\x64ress\x18\x01 \x01(\t\"G\n\x12UnpinActorResponse\x12\x1f\n\x05\x61\x63tor\x18\x01 \x01(\x0b\x32\x10.caxton.v1.Actor\x12\x10\n\x08restores\x18\x02 \x01(\x08\x32\xef\x05\n\x0eReleaseService\x12Q\n\x0cListVersions\x12\x1e.caxton.v1.ListVersionsRequest\x1a\x1f.caxton.v1.ListVersionsResponse\"\x00\x12T\n\rRollBackAgent\x12\x1f.caxton.v1.RollBackAgentRequest\x1a .caxton.v1.RollBackAgentResponse\"\x00\x12K\n\nGetRollout\x12\x1c.caxton.v1.GetRolloutRequest\x1a\x1d.caxton.v1.GetRolloutResponse\"\x00\x12Q\n\x0cPauseRollout\x12\x1e.caxton.v1.PauseRolloutRequest\x1a\x1f.caxton.v1.PauseRolloutResponse\"\x00\x12T\n\rResumeRollout\x12\x1f.caxton.v1.ResumeRolloutRequest\x1a .caxton.v1.ResumeRolloutResponse\"\x00\x12W\n\x0ePromoteRollout\x12 .caxton.v1.PromoteRolloutRequest\x1a!.caxton.v1.PromoteRolloutResponse\"\x00\x12Q\n\x0c\x41\x62ortRollout\x12\x1e.caxton.v1.AbortRolloutRequest\x1a\x1f.caxton.v1.AbortRolloutResponse\"\x00\x12\x45\n\x08PinActor\x12\x1a.caxton.v1.PinActorRequest\x1a\x1b.caxton.v1.PinActorResponse\"\x00\x12K\n\nUnpinActor\x12\x1c.caxton.v1.UnpinActorRequest\x1a\x1d.caxton.v1.UnpinActorResponse\"\x00\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -37,37 +37,37 @@ if _descriptor._USE_C_DESCRIPTORS == False:
   _globals['_LISTVERSIONSRESPONSE']._serialized_start=871
   _globals['_LISTVERSIONSRESPONSE']._serialized_end=936
   _globals['_ROLLBACKAGENTREQUEST']._serialized_start=938
-  _globals['_ROLLBACKAGENTREQUEST']._serialized_end=1022
-  _globals['_ROLLBACKAGENTRESPONSE']._serialized_start=1025
-  _globals['_ROLLBACKAGENTRESPONSE']._serialized_end=1221
-  _globals['_GETROLLOUTREQUEST']._serialized_start=1223
-  _globals['_GETROLLOUTREQUEST']._serialized_end=1275
-  _globals['_GETROLLOUTRESPONSE']._serialized_start=1277
-  _globals['_GETROLLOUTRESPONSE']._serialized_end=1334
-  _globals['_PAUSEROLLOUTREQUEST']._serialized_start=1336
-  _globals['_PAUSEROLLOUTREQUEST']._serialized_end=1390
-  _globals['_PAUSEROLLOUTRESPONSE']._serialized_start=1392
-  _globals['_PAUSEROLLOUTRESPONSE']._serialized_end=1451
-  _globals['_RESUMEROLLOUTREQUEST']._serialized_start=1453
-  _globals['_RESUMEROLLOUTREQUEST']._serialized_end=1508
-  _globals['_RESUMEROLLOUTRESPONSE']._serialized_start=1510
-  _globals['_RESUMEROLLOUTRESPONSE']._serialized_end=1570
-  _globals['_PROMOTEROLLOUTREQUEST']._serialized_start=1572
-  _globals['_PROMOTEROLLOUTREQUEST']._serialized_end=1628
-  _globals['_PROMOTEROLLOUTRESPONSE']._serialized_start=1630
-  _globals['_PROMOTEROLLOUTRESPONSE']._serialized_end=1691
-  _globals['_ABORTROLLOUTREQUEST']._serialized_start=1693
-  _globals['_ABORTROLLOUTREQUEST']._serialized_end=1747
-  _globals['_ABORTROLLOUTRESPONSE']._serialized_start=1749
-  _globals['_ABORTROLLOUTRESPONSE']._serialized_end=1851
-  _globals['_PINACTORREQUEST']._serialized_start=1853
-  _globals['_PINACTORREQUEST']._serialized_end=1904
-  _globals['_PINACTORRESPONSE']._serialized_start=1906
-  _globals['_PINACTORRESPONSE']._serialized_end=1975
-  _globals['_UNPINACTORREQUEST']._serialized_start=1977
-  _globals['_UNPINACTORREQUEST']._serialized_end=2013
-  _globals['_UNPINACTORRESPONSE']._serialized_start=2015
-  _globals['_UNPINACTORRESPONSE']._serialized_end=2086
-  _globals['_RELEASESERVICE']._serialized_start=2089
-  _globals['_RELEASESERVICE']._serialized_end=2840
+  _globals['_ROLLBACKAGENTREQUEST']._serialized_end=1044
+  _globals['_ROLLBACKAGENTRESPONSE']._serialized_start=1047
+  _globals['_ROLLBACKAGENTRESPONSE']._serialized_end=1243
+  _globals['_GETROLLOUTREQUEST']._serialized_start=1245
+  _globals['_GETROLLOUTREQUEST']._serialized_end=1297
+  _globals['_GETROLLOUTRESPONSE']._serialized_start=1299
+  _globals['_GETROLLOUTRESPONSE']._serialized_end=1356
+  _globals['_PAUSEROLLOUTREQUEST']._serialized_start=1358
+  _globals['_PAUSEROLLOUTREQUEST']._serialized_end=1412
+  _globals['_PAUSEROLLOUTRESPONSE']._serialized_start=1414
+  _globals['_PAUSEROLLOUTRESPONSE']._serialized_end=1473
+  _globals['_RESUMEROLLOUTREQUEST']._serialized_start=1475
+  _globals['_RESUMEROLLOUTREQUEST']._serialized_end=1530
+  _globals['_RESUMEROLLOUTRESPONSE']._serialized_start=1532
+  _globals['_RESUMEROLLOUTRESPONSE']._serialized_end=1592
+  _globals['_PROMOTEROLLOUTREQUEST']._serialized_start=1594
+  _globals['_PROMOTEROLLOUTREQUEST']._serialized_end=1650
+  _globals['_PROMOTEROLLOUTRESPONSE']._serialized_start=1652
+  _globals['_PROMOTEROLLOUTRESPONSE']._serialized_end=1713
+  _globals['_ABORTROLLOUTREQUEST']._serialized_start=1715
+  _globals['_ABORTROLLOUTREQUEST']._serialized_end=1769
+  _globals['_ABORTROLLOUTRESPONSE']._serialized_start=1771
+  _globals['_ABORTROLLOUTRESPONSE']._serialized_end=1873
+  _globals['_PINACTORREQUEST']._serialized_start=1875
+  _globals['_PINACTORREQUEST']._serialized_end=1926
+  _globals['_PINACTORRESPONSE']._serialized_start=1928
+  _globals['_PINACTORRESPONSE']._serialized_end=1997
+  _globals['_UNPINACTORREQUEST']._serialized_start=1999
+  _globals['_UNPINACTORREQUEST']._serialized_end=2035
+  _globals['_UNPINACTORRESPONSE']._serialized_start=2037
+  _globals['_UNPINACTORRESPONSE']._serialized_end=2108
+  _globals['_RELEASESERVICE']._serialized_start=2111
+  _globals['_RELEASESERVICE']._serialized_end=2862
 # @@protoc_insertion_point(module_scope)

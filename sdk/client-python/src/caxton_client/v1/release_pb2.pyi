@@ -105,16 +105,18 @@ class ListVersionsResponse(_message.Message):
     def __init__(self, versions: _Optional[_Iterable[_Union[AgentVersion, _Mapping]]] = ...) -> None: ...
 
 class RollBackAgentRequest(_message.Message):
-    __slots__ = ("namespace", "name", "to", "restore")
+    __slots__ = ("namespace", "name", "to", "restore", "allow_expiry")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     TO_FIELD_NUMBER: _ClassVar[int]
     RESTORE_FIELD_NUMBER: _ClassVar[int]
+    ALLOW_EXPIRY_FIELD_NUMBER: _ClassVar[int]
     namespace: str
     name: str
     to: str
     restore: bool
-    def __init__(self, namespace: _Optional[str] = ..., name: _Optional[str] = ..., to: _Optional[str] = ..., restore: bool = ...) -> None: ...
+    allow_expiry: bool
+    def __init__(self, namespace: _Optional[str] = ..., name: _Optional[str] = ..., to: _Optional[str] = ..., restore: bool = ..., allow_expiry: bool = ...) -> None: ...
 
 class RollBackAgentResponse(_message.Message):
     __slots__ = ("version", "previous_version", "changed", "actors_returning", "staying", "restore")
