@@ -132,7 +132,7 @@ export class Releases {
     const stable = this.#stable!;
     return async (wire) => {
       if (restore) this.#diaries.restored.add(number);
-      const request = { ...AGENT, to: stable.hash, restore };
+      const request = { ...AGENT, to: stable.hash, restore, allowExpiry: false };
       await wire.call(wire.releases.rollBackAgent.bind(wire.releases), request);
       this.#stable = stable;
       return this.#expected();
