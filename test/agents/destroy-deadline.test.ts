@@ -6,6 +6,7 @@ import {
   infoOf,
   pass,
   sleepyShard,
+  valueOf,
 } from "../unit/actors/partition/sleep/support.ts";
 import { deployFiles } from "./probes.ts";
 
@@ -20,6 +21,12 @@ export async function onMessage({ text }, ctx) {
   if (text === "race") await Promise.race([new Promise(() => undefined), ctx.sleep(86_400_000)]);
   if (text === "flush") await new Promise((flushed) => setInterval(flushed, 1000));
   if (text === "poll") void (async () => { for (;;) await fetch("https://example.com/"); })();
+  if (text === "event") return ctx.event("answer", { timeoutMs: 86_400_000 }).path;
+  if (text === "leave") {
+    ctx.state.put("caxton.socket.one", JSON.stringify({ holder: "node.1", closing: true }));
+    setTimeout(() => ctx.send("default/job/peer", "forfeit"), 1000);
+    ctx.destroy();
+  }
   if (text === "linger") await (ctx.destroy(), ctx.sleep(${60 * MINUTE_MS}));
   return text + " " + handled;
 }`;
@@ -57,13 +64,16 @@ test("a handler of a reentrant agent becomes a dead letter after five minutes", 
   expectSameAsLog(driver);
 });
 
-test("the time begins again after a restart, and does not end during a suspension", () => {
+test.for(["restart", "suspension"])("the time begins again after a %s", (kind) => {
   const { driver } = started("reentrant: true", "race", "destroy");
   pass(driver, 4 * MINUTE_MS);
-  driver.restart();
-  driver.control({ kind: "suspend", agent: AGENT, reason: "" });
-  pass(driver, 5 * MINUTE_MS);
-  driver.control({ kind: "resume", agent: AGENT });
+  if (kind === "restart") driver.restart();
+  else {
+    driver.control({ kind: "suspend", agent: AGENT, reason: "" });
+    pass(driver, 5 * MINUTE_MS);
+    driver.control({ kind: "resume", agent: AGENT });
+  }
+  driver.settle();
   pass(driver, 4 * MINUTE_MS);
   expect(lettersIn(driver)).toEqual([]);
   pass(driver, MINUTE_MS);
@@ -77,6 +87,39 @@ test("a handler of an agent that is not reentrant has no limit", () => {
   expect(results()).toEqual(["linger 1", "next 1"]);
 });
 
+test("a new actor gets the whole time for its own destroy", () => {
+  const { driver } = started("reentrant: true", "race", "destroy", "race", "destroy");
+  for (const minutes of [5, 4]) pass(driver, minutes * MINUTE_MS);
+  expect(lettersIn(driver)).toHaveLength(1);
+  pass(driver, MINUTE_MS);
+  expect(lettersIn(driver)).toHaveLength(2);
+});
+
+test("an event that is still unhandled at the deadline becomes a dead letter", () => {
+  const { driver, results } = started("egress: [{host: example.com}]", "event", "poll", "destroy");
+  driver.nowMs += 5 * MINUTE_MS;
+  driver.post(results()[0]!, "yes");
+  driver.tick();
+  expect(results()[3]).toBe("next 1");
+  expect(lettersIn(driver)).toMatchObject([{ code: "EVENT_NOT_HANDLED" }]);
+  expectSameAsLog(driver);
+});
+
+test("a closing socket has no deadline, lets no timer fire, and is passed on in every recovery", () => {
+  const driver = sleepyShard([{ name: "job", wasm, guestKind: "quickjs" }]);
+  driver.ask(ACTOR, "leave");
+  for (const minutes of [5, 5]) pass(driver, minutes * MINUTE_MS);
+  expect([infoOf(driver, ACTOR)?.stateKeys, infoOf(driver, `${AGENT}/peer`)]).toEqual([
+    1,
+    undefined,
+  ]);
+  expect(driver.ask(ACTOR, "next")?.text).toBe("next 1");
+  expect(valueOf(driver, ACTOR, "caxton.socket.one")).toContain('"inherited":true');
+  expectSameAsLog(driver);
+  driver.restart();
+  expect(driver.ask(ACTOR, "next")?.text).toBe("next 2");
+});
+
 test("calls that no handler awaits are cancelled after five minutes", () => {
   const spec = "egress: [{host: example.com}]";
   const { driver, results } = started(spec, "poll", "destroy");
@@ -84,6 +127,6 @@ test("calls that no handler awaits are cancelled after five minutes", () => {
   expect(results()).toEqual(["poll 1", "destroy 2", undefined]);
   pass(driver, MINUTE_MS);
   expect(results()).toEqual(["poll 1", "destroy 2", "next 1"]);
-  expect(driver.logged.join()).toContain("cancelled the HTTP calls that no handler awaited (1)");
+  expect(driver.logged.join()).toContain("cancelled its HTTP calls");
   expectSameAsLog(driver);
 });

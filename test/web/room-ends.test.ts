@@ -35,6 +35,8 @@ const ask = (key: string, order?: object) => askRoom(client, `default/room/${key
 const exists = async (keyPrefix: string) =>
   (await client.actors.listActors({ namespace: "default", agent: "room", keyPrefix })).actors
     .length > 0;
+const socketsOf = async (key: string) =>
+  (await client.actors.getActor({ address: `default/room/${key}` })).actor!.stateKeys;
 const whileSuspended = async (work: () => Promise<unknown>) => {
   await client.agents.suspendAgent({ namespace: "default", name: "room" });
   await work();
@@ -51,11 +53,8 @@ test.for(["actor", "agent"])(
     else await client.agents.deleteAgent({ namespace: "default", name: kind });
     await deployRoom(client, kind, SPEC);
     await askRoom(client, address, { say: "say secret" });
-    expect(await guest.closed).toEqual(
-      kind === "actor"
-        ? { code: 4410, reason: "SOCKET_EXPIRED: The actor has ended." }
-        : { code: 4404, reason: "UNKNOWN_PATH: The agent was deleted." },
-    );
+    // The periodic check of sockets may come first.
+    expect([kind === "actor" ? 4410 : 4404, 1012]).toContain((await guest.closed).code);
     expect(guest.got).toHaveLength(1);
   },
 );
@@ -72,8 +71,8 @@ test.for([false, true])(
     proxy.cut();
     await until(() => member.closed !== undefined || member.resets > 0);
     expect([member.got.slice(1), member.closed]).toEqual([["bye"], KICKED]);
-    if (isReused) await until(async () => (await ask(key)).events.length > 0);
-    else await until(async () => !(await exists(key)));
+    await until(async () => (isReused ? (await socketsOf(key)) === 0 : !(await exists(key))));
+    if (isReused) expect((await ask(key)).events).toEqual([]);
   },
 );
 
@@ -86,10 +85,13 @@ test("an acknowledged message behind a destroy reaches the new actor", async () 
       true,
     ]);
   });
-  expect((await other.closed).code).toBe(4410);
+  expect([4410, 1012]).toContain((await other.closed).code);
   await until(() => sender.resets > 0 && sender.opens > 1);
-  await until(async () => (await ask("next")).events.length === 2);
-  expect((await ask("next")).said).toEqual(["say new"]);
+  await until(async () => (await socketsOf("next")) === 1);
+  expect(await ask("next")).toMatchObject({
+    said: ["say new"],
+    events: [`open ${sender.room.id!}`],
+  });
   expect((await client.deadLetters.listDeadLetters({})).deadLetters).toEqual([]);
 });
 

@@ -189,7 +189,10 @@ function changeAgent(
     state.agents.delete(control.agent);
   } else if (control.kind === "resume") {
     share.suspended = undefined;
-    for (const actor of share.actors) actor.restartTimesMs = [];
+    for (const actor of share.actors) {
+      actor.restartTimesMs = [];
+      actor.endDeadline = undefined;
+    }
     pushAll(follow.wake, share.actors);
   } else {
     share.suspended = control.reason;

@@ -7,7 +7,8 @@ import { type Actor, IDLE, rootOf } from "./state/actor.ts";
 import type { PartitionState } from "./state/partition-state.ts";
 import { dropRestorePoint } from "./state/restore-point.ts";
 import { markErased } from "./state/sleepers.ts";
-import { inheritedSocketKeys } from "./state/socket-events.ts";
+import { inheritedSockets } from "./state/socket-events.ts";
+import { keepEvents } from "./state/unhandled-events.ts";
 
 const DELETED = { code: "ACTOR_DELETED", reason: "the actor was deleted" } as const;
 
@@ -52,6 +53,7 @@ export function endActor(
   const actor = state.actorByAddress(address);
   if (actor === undefined) return;
   closeSockets(state, share, address, "ended", follow);
+  keepEvents(state, actor, actor.answers, follow.atMs, "its actor had called destroy");
   // Removes the fired timers first, because a reset of the memory would make dead letters of them.
   while (actor.answers.first !== undefined) state.consume(actor, actor.answers.first.seq);
   if (actor.inbox.length === 0) {
@@ -59,7 +61,9 @@ export function endActor(
     actor.agent.countActor(state.id, -1);
     return;
   }
-  dropStoredData(state, actor, follow, inheritedSocketKeys(actor));
+  const sockets = inheritedSockets(actor);
+  dropStoredData(state, actor, follow, sockets);
+  for (const [key, value] of sockets) state.putState(actor, key, value);
   for (const ask of actor.asks.values()) state.takeAsk(ask);
   for (const id of actor.timers.keys()) state.takeTimer(actor, id);
   actor.pin = actor.flags = actor.blockingTimers = actor.lastAnswers = undefined;
@@ -77,7 +81,7 @@ function dropStoredData(
   state: PartitionState,
   actor: Actor,
   follow: ControlFollowUp,
-  kept?: ReadonlySet<string>,
+  kept?: ReadonlyMap<string, unknown>,
 ): void {
   if (actor.restorePoint !== undefined) follow.dropped.push(actor.restorePoint.saved);
   dropRestorePoint(actor);

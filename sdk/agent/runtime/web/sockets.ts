@@ -50,6 +50,8 @@ interface Entry {
   readonly data?: unknown;
   /** True from `socket.close()` until the node reports the end of the connection. */
   readonly closing?: boolean;
+  /** Set by the node if the socket was opened by an earlier actor, which has destroyed itself. */
+  readonly inherited?: boolean;
 }
 
 function entryOf(id: string): Entry | undefined {
@@ -201,7 +203,7 @@ function close(room: Room, id: string, headers: Headers, ctx: Context): unknown 
   // The socket may have a newer connection, on another node.
   if (entry === undefined || entry.holder !== headers[SOCKET_HOLDER_HEADER]) return undefined;
   host.stateDelete(SOCKET_KEY_PREFIX + id);
-  if (headers[SOCKET_EVENT_HEADER] === "forget") return undefined;
+  if (headers[SOCKET_EVENT_HEADER] === "forget" || entry.inherited === true) return undefined;
   const how: Close = {
     code: Number(headers[SOCKET_CODE_HEADER]),
     reason: headers[SOCKET_REASON_HEADER] ?? "",

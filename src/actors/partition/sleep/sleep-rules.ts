@@ -76,7 +76,7 @@ function isOccupied(actor: Actor): boolean {
   if (actor.agent.suspended === undefined && actor.next() !== undefined) return true;
   if (actor.lostAnswerSeq > (actor.handlers.keys().next().value ?? Infinity)) return true;
   if (actor.blockingTimers?.revision === actor.target.id) return true;
-  return actor.asks.size > 0 && actor.asks.values().some(({ request }) => request !== undefined);
+  return actor.hasHttpCalls;
 }
 
 function hasScheduledRun({ inbox, handlers }: Actor): boolean {

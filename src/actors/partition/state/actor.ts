@@ -494,24 +494,30 @@ export class Actor {
     return this.revision.manifest.reentrant && !this.isEnding;
   }
 
-  /** Whether the actor has destroyed itself, and has finished its handlers, HTTP calls and sockets. Its timers don't matter. A due restore undoes the call. */
+  /** Whether the actor has destroyed itself, and has finished its work and closed its sockets. A due restore undoes the call. */
   get mayEnd(): boolean {
-    if (!this.isEnding || this.handlers.size > 0 || mustRestore(this)) return false;
-    if (Iterator.from(this.answers).some(({ flags }) => (flags & FLAG_TIMER) === 0)) return false;
-    if (this.endDeadline?.hasPassed === true) return this.#socketUpkeep === undefined;
-    if (this.openCalls > 0 || this.#socketUpkeep !== undefined) return false;
+    if (!this.isEnding || mustRestore(this) || this.isFinishing) return false;
+    if (this.#socketUpkeep !== undefined) return false;
     // If a message waits, the next actor takes over the closing sockets.
     return this.inbox.length > 0 || closingSocketKeys(this).next().done === true;
   }
 
-  /** The first message, if an ending actor still handles it. The next actor would be created for nothing else. */
+  /** Whether an ending actor has open handlers, or HTTP calls and replies that may still finish before its deadline. Its timers don't count. */
+  get isFinishing(): boolean {
+    if (this.handlers.size > 0) return true;
+    if (this.endDeadline?.hasPassed === true) return false;
+    const isReply = ({ flags }: PendingMessage): boolean => (flags & FLAG_TIMER) === 0;
+    return this.hasHttpCalls || Iterator.from(this.answers).some(isReply);
+  }
+
+  get hasHttpCalls(): boolean {
+    return this.asks.size > 0 && this.asks.values().some(({ request }) => request !== undefined);
+  }
+
+  /** The first message, if it only resumes or ends a socket. An ending actor handles it, because it is no reason to create the next actor. */
   get #socketUpkeep(): PendingMessage | undefined {
     const { first } = this.inbox;
     return first !== undefined && isSocketUpkeep(this, first) ? first : undefined;
-  }
-
-  get openCalls(): number {
-    return this.asks.values().reduce((count, { request }) => count + (request ? 1 : 0), 0);
   }
 
   get pendingMessages(): number {
@@ -528,7 +534,9 @@ export class Actor {
     if (answer !== undefined && (answer.flags & FLAG_CANCEL) !== 0) return answer;
     if (this.handlers.size > 0 && !this.isReentrant) return answer;
     if (mustRestore(this) || this.hasLastAnswers) return answer;
-    return this.isEnding && this.#socketUpkeep === undefined ? answer : this.nextInOrder();
+    if (!this.isEnding) return this.nextInOrder();
+    // Timers don't fire only because a socket is slow to close.
+    return (this.isFinishing ? answer : undefined) ?? this.#socketUpkeep;
   }
 
   /** The agent's actors share this limit. So if a deployment raises it, the higher limit also applies to actors that still run an earlier version. */
@@ -558,6 +566,7 @@ export class Actor {
 /** Counts as activity, so that the actor does not expire before the operator has retried its dead letters. */
 export function endQuarantine(actor: Actor, atMs: number): void {
   actor.phase = IDLE;
+  actor.endDeadline = undefined;
   actor.activeMs = Math.max(actor.activeMs, atMs);
 }
 

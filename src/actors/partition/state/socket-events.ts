@@ -33,13 +33,22 @@ export function* closingSocketKeys({ state }: Actor): Generator<string> {
     if (key.startsWith(SOCKET_KEY_PREFIX) && isClosing(value)) yield key;
 }
 
-/** Returns the state keys of the sockets that the next actor at the address must know: the closing ones, and those with a message in the mailbox. */
-export function inheritedSocketKeys(actor: Actor): Set<string> {
+/**
+ * Returns the state entries of the sockets that the next actor at the address must know: the closing ones, and those with a message in the mailbox.
+ * They are marked as `inherited`, so that the SDK runs no `onClose` in an actor that has not opened them.
+ */
+export function inheritedSockets(actor: Actor): Map<string, Buffer> {
   const keys = new Set(closingSocketKeys(actor));
   // The messages of sockets are never in pages, so a recovery finds the same ones.
   for (const { bytes, offset } of actor.inbox)
     if (socketEventOf(bytes, offset) === "message") keys.add(socketKeyOf(bytes, offset));
-  return keys;
+  const entries = new Map<string, Buffer>();
+  for (const key of keys) {
+    const socket = socketIn(actor.state.get(key));
+    if (socket !== undefined)
+      entries.set(key, Buffer.from(JSON.stringify({ ...socket, inherited: true })));
+  }
+  return entries;
 }
 
 function isClosing(value: Uint8Array | undefined): boolean {

@@ -1,31 +1,33 @@
 /**
  * Ends the actors that have called `destroy`. Such an actor takes no new message, so its other work gets only a limited time.
  *
- * The deadlines are not logged, so the wait begins again when the partition is opened.
+ * The deadlines are not logged, so the wait begins again when the partition is opened. It also does after a suspension or quarantine.
  */
-import { MinHeap } from "../../../base/collections/heap.ts";
 import type { Actor } from "../state/actor.ts";
 import type { TurnHost } from "./turn-host.ts";
 
 const ENDING_MS_MAX = 300_000;
 const OVERDUE_REASON = "it was still open five minutes after its actor had called destroy";
+const CANCELLED_TEXT = "ended the actor five minutes after destroy, and cancelled its HTTP calls";
 
 export class Endings {
   readonly #host: TurnHost;
-  readonly #deadlines = new MinHeap<Actor>();
+  /** The actors whose deadline has not passed. All get the same time, so the first one is due first. */
+  readonly #waiting = new Set<Actor>();
 
   constructor(host: TurnHost) {
     this.#host = host;
   }
 
   get nextTickMs(): number {
-    return this.#deadlines.minKey;
+    for (const { endDeadline } of this.#waiting) return endDeadline?.atMs ?? 0;
+    return Infinity;
   }
 
   /** Called whenever an actor that has called `destroy` may have got work. Returns whether `advance` has something to do. */
   review(actor: Actor): boolean {
     if (actor.mayEnd || mustEndHandlers(actor)) return true;
-    if (actor.endDeadline === undefined) this.#setDeadline(actor);
+    if (actor.endDeadline === undefined && actor.isFinishing) this.#setDeadline(actor);
     return false;
   }
 
@@ -37,33 +39,31 @@ export class Endings {
 
   endIfDone(actor: Actor): void {
     if (!actor.mayEnd) return;
-    const { address, openCalls } = actor;
-    if (openCalls > 0) {
-      const text = `ended the actor five minutes after destroy, and cancelled the HTTP calls that no handler awaited (${openCalls})`;
-      this.#host.ports.logError(address, text);
-    }
+    const { address, hasHttpCalls } = actor;
+    if (hasHttpCalls) this.#host.ports.logError(address, CANCELLED_TEXT);
+    this.#waiting.delete(actor);
     this.#host.control({ kind: "destroy", actor: address });
   }
 
   tick(): void {
     const { clock, oldWork, turns } = this.#host;
-    while (this.#deadlines.minKey <= clock.servedMs()) {
-      const actor = this.#deadlines.pop()!;
-      const { isEnding, endDeadline, agent, phase } = actor;
-      if (!isEnding || endDeadline === undefined || endDeadline.atMs > clock.servedMs()) continue;
-      // The work could not go on, so it gets the whole time again.
-      if (agent.suspended !== undefined || phase.kind === "quarantined" || oldWork.holdMs > 0)
-        this.#setDeadline(actor);
-      else {
-        endDeadline.hasPassed = true;
-        turns.wake(actor);
-      }
+    for (const actor of this.#waiting) {
+      const { endDeadline } = actor;
+      if (endDeadline !== undefined && endDeadline.atMs > clock.servedMs()) return;
+      this.#waiting.delete(actor);
+      if (!actor.isEnding || endDeadline === undefined) continue;
+      // An actor that waits only for its sockets needs no deadline, because their time to resume is limited.
+      if (!actor.isFinishing) actor.endDeadline = undefined;
+      else if (oldWork.holdMs > 0) this.#setDeadline(actor);
+      else endDeadline.hasPassed = true;
+      turns.wake(actor);
     }
   }
 
   #setDeadline(actor: Actor): void {
     actor.endDeadline = { atMs: this.#host.clock.servedMs() + ENDING_MS_MAX, hasPassed: false };
-    this.#deadlines.push(actor.endDeadline.atMs, actor);
+    this.#waiting.delete(actor);
+    this.#waiting.add(actor);
   }
 }
 

@@ -223,7 +223,7 @@ function checkExpiry(current: AgentRevision, wanted: AgentRevision): void {
   const findings = soonerExpiry(current.manifest, wanted.manifest);
   if (findings.length === 0) return;
   const hint =
-    "Add --allow-expiry to accept that, or deploy the wanted code with the present time.";
+    "Add --allow-expiry to accept that, or deploy the wanted code with the current expireAfterIdleMs.";
   const text = `Version ${shortVersion(wanted.version)} lets actors expire sooner than the present one.`;
   throw new CaxtonError("VERSION_INCOMPATIBLE", text, { findings, hint });
 }

@@ -22,7 +22,7 @@ _CLOSE_UNKNOWN = 4410
 _OPENED = {"http-status": "101"}
 _UNKNOWN = {"http-status": "410"}
 
-# Has `holder` and `number`, and may have `message`, `user`, `data` and `closing`.
+# Has `holder` and `number`, and may have `message`, `user`, `data`, `closing` and `inherited`.
 Entry = dict[str, Any]
 
 _log = logging.getLogger("caxton")
@@ -178,7 +178,7 @@ class Room:
         if entry is None or entry["holder"] != headers["http-socket-holder"]:
             return
         ctx.state.delete(SOCKET_KEY_PREFIX + id)
-        if headers["http-socket-event"] == "forget":
+        if headers["http-socket-event"] == "forget" or entry.get("inherited"):
             return
         close = Close(int(headers["http-socket-code"]), headers.get("http-socket-reason", ""))
         try:
