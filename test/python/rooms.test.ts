@@ -60,6 +60,16 @@ test("a room in Python closes a socket, and forgets it although on_close raises"
   expect(await factsOf("leave")).toEqual({ keys: [], sockets: 1 });
 });
 
+test("a room in Python runs no on_close for a socket of the destroyed actor before it", async () => {
+  const ada = join("ended", "ada");
+  await ada.room.send("end");
+  expect(await ada.closed).toEqual({ code: 4001, reason: "the end" });
+  const inspect = () => server.command("actor", "inspect", "default/board/ended", "-o", "json");
+  await until(async () => /"stateKeys": ?0/.test(await inspect()));
+  const logs = await server.command("agent", "logs", "board", "--actor", "ended");
+  expect(logs).not.toContain("on_close failed");
+});
+
 test("a room in Python runs a retried message that has failed after an await", async () => {
   const { ada, grace } = await pair("retry");
   await ada.room.send("order");

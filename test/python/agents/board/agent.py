@@ -25,6 +25,10 @@ async def on_socket_message(socket, message, ctx):
         raise RuntimeError("the board is empty")
     elif message.text == "bye":
         socket.close(4001, "as you wish")
+    elif message.text == "end":
+        socket.close(4001, "the end")
+        ctx.send(ctx.self, "")
+        ctx.destroy()
     else:
         notes.append(message.text)
         writers.add(socket)
