@@ -1,6 +1,6 @@
 /** Work that never finishes keeps a destroyed actor from new messages only for a limited time. */
 import { expect, test } from "vitest";
-import { lettersIn } from "../support/shard-driver.ts";
+import { lettersIn, type ShardDriver } from "../support/shard-driver.ts";
 import {
   expectSameAsLog,
   infoOf,
@@ -11,11 +11,21 @@ import {
 import { deployFiles } from "./probes.ts";
 
 const MINUTE_MS = 60_000;
-const [AGENT, ACTOR] = ["default/job", "default/job/a"];
+const [AGENT, ACTOR, PEER] = ["default/job", "default/job/a", "default/job/peer"];
+const SOCKET_KEY = "caxton.socket.one";
+const SOCKET = '"holder":"node.1","closing":true,"data":1234567890123456789';
 const SOURCE = `
-let handled = 0;
+let [handled, closesSlowly] = [0, false];
+const heard = [];
+export function onClose(_socket, _close, ctx) {
+  const tell = () => ctx.send("${PEER}", "closed");
+  return closesSlowly ? ctx.sleep(1000).then(tell) : tell();
+}
 export async function onMessage({ text }, ctx) {
+  if (text === "heard") return heard.join();
+  heard.push(text);
   handled++;
+  if (text === "slow-close") closesSlowly = true;
   if (text === "destroy") ctx.destroy();
   if (text === "approval") await new Promise(() => undefined);
   if (text === "race") await Promise.race([new Promise(() => undefined), ctx.sleep(86_400_000)]);
@@ -23,8 +33,8 @@ export async function onMessage({ text }, ctx) {
   if (text === "poll") void (async () => { for (;;) await fetch("https://example.com/"); })();
   if (text === "event") return ctx.event("answer", { timeoutMs: 86_400_000 }).path;
   if (text === "leave") {
-    ctx.state.put("caxton.socket.one", JSON.stringify({ holder: "node.1", closing: true }));
-    setTimeout(() => ctx.send("default/job/peer", "forfeit"), 1000);
+    ctx.state.put("${SOCKET_KEY}", '{${SOCKET}}');
+    setTimeout(() => ctx.send("${PEER}", "forfeit"), 1000);
     ctx.destroy();
   }
   if (text === "linger") await (ctx.destroy(), ctx.sleep(${60 * MINUTE_MS}));
@@ -101,23 +111,56 @@ test("an event that is still unhandled at the deadline becomes a dead letter", (
   driver.post(results()[0]!, "yes");
   driver.tick();
   expect(results()[3]).toBe("next 1");
-  expect(lettersIn(driver)).toMatchObject([{ code: "EVENT_NOT_HANDLED" }]);
+  expect(lettersIn(driver)).toMatchObject([{ code: "EVENT_NOT_HANDLED", atMs: driver.nowMs }]);
   expectSameAsLog(driver);
 });
 
-test("a closing socket has no deadline, lets no timer fire, and is passed on in every recovery", () => {
-  const driver = sleepyShard([{ name: "job", wasm, guestKind: "quickjs" }]);
-  driver.ask(ACTOR, "leave");
-  for (const minutes of [5, 5]) pass(driver, minutes * MINUTE_MS);
-  expect([infoOf(driver, ACTOR)?.stateKeys, infoOf(driver, `${AGENT}/peer`)]).toEqual([
-    1,
-    undefined,
+function closeSocket(driver: ShardDriver): void {
+  const socket = { "http-socket": "one", "http-socket-holder": "node.1" };
+  driver.submit(ACTOR, "", { headers: { ...socket, "http-socket-event": "close" } });
+  driver.settle();
+}
+
+function leaving(...before: string[]): ShardDriver {
+  const driver = sleepyShard([
+    { name: "job", wasm, guestKind: "quickjs", spec: "reentrant: true" },
   ]);
-  expect(driver.ask(ACTOR, "next")?.text).toBe("next 1");
-  expect(valueOf(driver, ACTOR, "caxton.socket.one")).toContain('"inherited":true');
+  for (const order of [...before, "leave"]) driver.submit(ACTOR, order);
+  driver.settle();
+  for (const minutes of [5, 5]) pass(driver, minutes * MINUTE_MS);
+  return driver;
+}
+
+test("an actor stays for a closing socket without a deadline, and handles no timer meanwhile", () => {
+  const driver = leaving();
+  expect(infoOf(driver, ACTOR)).toMatchObject({ stateKeys: 1, mailboxMessages: 1 });
+  closeSocket(driver);
+  expect(infoOf(driver, ACTOR)).toBeUndefined();
   expectSameAsLog(driver);
   driver.restart();
-  expect(driver.ask(ACTOR, "next")?.text).toBe("next 2");
+  expect(driver.ask(PEER, "heard")?.text).toBe("closed");
+});
+
+test("onClose may await after the deadline has ended another handler", () => {
+  const driver = leaving("race", "slow-close");
+  closeSocket(driver);
+  pass(driver, MINUTE_MS);
+  expect(lettersIn(driver)).toHaveLength(1);
+  expect([infoOf(driver, ACTOR), driver.ask(PEER, "heard")?.text]).toEqual([
+    undefined,
+    "forfeit,closed",
+  ]);
+});
+
+test("the next actor inherits a closing socket with its exact data, and runs no onClose", () => {
+  const driver = leaving();
+  expect(driver.ask(ACTOR, "next")?.text).toBe("next 1");
+  expect(Buffer.concat(driver.log.get(0)!).includes("The actor has ended.")).toBe(true);
+  expectSameAsLog(driver);
+  driver.restart();
+  expect(valueOf(driver, ACTOR, SOCKET_KEY)).toBe(`{${SOCKET},"inherited":true}`);
+  closeSocket(driver);
+  expect([infoOf(driver, ACTOR)?.stateKeys, infoOf(driver, PEER)]).toEqual([0, undefined]);
 });
 
 test("calls that no handler awaits are cancelled after five minutes", () => {
@@ -127,6 +170,6 @@ test("calls that no handler awaits are cancelled after five minutes", () => {
   expect(results()).toEqual(["poll 1", "destroy 2", undefined]);
   pass(driver, MINUTE_MS);
   expect(results()).toEqual(["poll 1", "destroy 2", "next 1"]);
-  expect(driver.logged.join()).toContain("cancelled its HTTP calls");
+  expect(driver.logged.join()).toContain("dropped its unfinished work");
   expectSameAsLog(driver);
 });

@@ -36,6 +36,8 @@ async function factsOf(board: string): Promise<unknown> {
   return JSON.parse(await server.command("message", "ask", "--to", to, "--content", ""));
 }
 
+const logsOf = (board: string) => server.command("agent", "logs", "board", "--actor", board);
+
 beforeAll(async () => {
   await server.start();
   await server.deploy("board/agent.py");
@@ -58,6 +60,7 @@ test("a room in Python closes a socket, and forgets it although on_close raises"
   expect(await grace.closed).toEqual({ code: 4001, reason: "as you wish" });
   expect(await ada.next()).toBe("grace has left with 4001");
   expect(await factsOf("leave")).toEqual({ keys: [], sockets: 1 });
+  await expect.poll(() => logsOf("leave")).toContain("on_close failed");
 });
 
 test("a room in Python runs no on_close for a socket of the destroyed actor before it", async () => {
@@ -66,8 +69,7 @@ test("a room in Python runs no on_close for a socket of the destroyed actor befo
   expect(await ada.closed).toEqual({ code: 4001, reason: "the end" });
   const inspect = () => server.command("actor", "inspect", "default/board/ended", "-o", "json");
   await until(async () => /"stateKeys": ?0/.test(await inspect()));
-  const logs = await server.command("agent", "logs", "board", "--actor", "ended");
-  expect(logs).not.toContain("on_close failed");
+  expect(await logsOf("ended")).not.toContain("on_close failed");
 });
 
 test("a room in Python runs a retried message that has failed after an await", async () => {

@@ -42,6 +42,7 @@ const NEEDS_TIME: ReadonlySet<Control["kind"]> = new Set([
   "reset",
   "restore",
   "release",
+  "destroy",
 ]);
 
 /** Called when the entry is durable, with false if there was nothing to change. Gets an error at once if the entry's actor can't be read. */

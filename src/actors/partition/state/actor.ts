@@ -442,10 +442,7 @@ export class Actor {
   /** Whether the actor has an open handler, or a promise that waits for the answer to an ask. */
   get hasWorkBesidesTimers(): boolean {
     if (this.handlers.size > 0) return true;
-    if (!this.hasPromises) return false;
-    if (this.asks.size > 0) return true;
-    for (const { flags } of this.answers) if ((flags & FLAG_TIMER) === 0) return true;
-    return false;
+    return this.hasPromises && (this.asks.size > 0 || this.hasAnswersBesidesTimers);
   }
 
   /** Whether only the actor's current revision can handle a timer. The timer of an `AbortSignal.timeout` does not count as work to wait for. */
@@ -496,18 +493,23 @@ export class Actor {
 
   /** Whether the actor has destroyed itself, and has finished its work and closed its sockets. A due restore undoes the call. */
   get mayEnd(): boolean {
-    if (!this.isEnding || mustRestore(this) || this.isFinishing) return false;
+    if (!this.isEnding || mustRestore(this) || this.delaysEnd) return false;
     if (this.#socketUpkeep !== undefined) return false;
     // If a message waits, the next actor takes over the closing sockets.
     return this.inbox.length > 0 || closingSocketKeys(this).next().done === true;
   }
 
   /** Whether an ending actor has open handlers, or HTTP calls and replies that may still finish before its deadline. Its timers don't count. */
-  get isFinishing(): boolean {
+  get delaysEnd(): boolean {
     if (this.handlers.size > 0) return true;
-    if (this.endDeadline?.hasPassed === true) return false;
-    const isReply = ({ flags }: PendingMessage): boolean => (flags & FLAG_TIMER) === 0;
-    return this.hasHttpCalls || Iterator.from(this.answers).some(isReply);
+    return (
+      this.endDeadline?.hasPassed !== true && (this.hasHttpCalls || this.hasAnswersBesidesTimers)
+    );
+  }
+
+  get hasAnswersBesidesTimers(): boolean {
+    for (const { flags } of this.answers) if ((flags & FLAG_TIMER) === 0) return true;
+    return false;
   }
 
   get hasHttpCalls(): boolean {
@@ -527,6 +529,7 @@ export class Actor {
   /**
    * Returns the message that the actor handles next. While a handler is open, only messages from `answers` are allowed,
    * unless the agent is reentrant. The same holds for any actor whose restore is due, because the restore would undo the work of a new message.
+   * An ending actor takes only the events of its sockets from `inbox`.
    */
   next(): PendingMessage | undefined {
     const answer = this.answers.first;
@@ -535,8 +538,8 @@ export class Actor {
     if (this.handlers.size > 0 && !this.isReentrant) return answer;
     if (mustRestore(this) || this.hasLastAnswers) return answer;
     if (!this.isEnding) return this.nextInOrder();
-    // Timers don't fire only because a socket is slow to close.
-    return (this.isFinishing ? answer : undefined) ?? this.#socketUpkeep;
+    // Holds back fired timers while the actor waits for nothing but its sockets.
+    return (this.delaysEnd ? answer : undefined) ?? this.#socketUpkeep;
   }
 
   /** The agent's actors share this limit. So if a deployment raises it, the higher limit also applies to actors that still run an earlier version. */

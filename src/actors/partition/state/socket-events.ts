@@ -44,11 +44,19 @@ export function inheritedSockets(actor: Actor): Map<string, Buffer> {
     if (socketEventOf(bytes, offset) === "message") keys.add(socketKeyOf(bytes, offset));
   const entries = new Map<string, Buffer>();
   for (const key of keys) {
-    const socket = socketIn(actor.state.get(key));
-    if (socket !== undefined)
-      entries.set(key, Buffer.from(JSON.stringify({ ...socket, inherited: true })));
+    const value = actor.state.get(key);
+    const socket = socketIn(value);
+    if (socket !== undefined) entries.set(key, socket.inherited === true ? value! : marked(value!));
   }
   return entries;
+}
+
+/** Edits the bytes, because parsing and printing would round large numbers in the socket's data. */
+function marked(json: Buffer): Buffer {
+  return Buffer.concat([
+    json.subarray(0, json.lastIndexOf("}")),
+    Buffer.from(',"inherited":true}'),
+  ]);
 }
 
 function isClosing(value: Uint8Array | undefined): boolean {

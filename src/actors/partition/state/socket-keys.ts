@@ -106,7 +106,7 @@ export function socketKeyOf(bytes: Buffer, offset: number): string {
 
 /** The value of a socket's key. `Entry` in sdk/agent/runtime/web/sockets.ts explains the fields. */
 export type StoredSocket = { readonly holder: string } & Readonly<
-  Partial<Record<"number" | "message" | "closing", unknown>>
+  Partial<Record<"number" | "message" | "closing" | "inherited", unknown>>
 >;
 
 /** Parses the value of a socket's key. An agent may have put anything there. */

@@ -8,7 +8,7 @@ import type { TurnHost } from "./turn-host.ts";
 
 const ENDING_MS_MAX = 300_000;
 const OVERDUE_REASON = "it was still open five minutes after its actor had called destroy";
-const CANCELLED_TEXT = "ended the actor five minutes after destroy, and cancelled its HTTP calls";
+const DROPPED_TEXT = "ended the actor five minutes after destroy, and dropped its unfinished work";
 
 export class Endings {
   readonly #host: TurnHost;
@@ -27,7 +27,10 @@ export class Endings {
   /** Called whenever an actor that has called `destroy` may have got work. Returns whether `advance` has something to do. */
   review(actor: Actor): boolean {
     if (actor.mayEnd || mustEndHandlers(actor)) return true;
-    if (actor.endDeadline === undefined && actor.isFinishing) this.#setDeadline(actor);
+    // No message waits, so the actor stays for its sockets. Their `onClose` must not find the deadline passed.
+    if (actor.endDeadline?.hasPassed === true && actor.handlers.size + actor.inbox.length === 0)
+      actor.endDeadline = undefined;
+    if (actor.endDeadline === undefined && actor.delaysEnd) this.#setDeadline(actor);
     return false;
   }
 
@@ -39,10 +42,11 @@ export class Endings {
 
   endIfDone(actor: Actor): void {
     if (!actor.mayEnd) return;
-    const { address, hasHttpCalls } = actor;
-    if (hasHttpCalls) this.#host.ports.logError(address, CANCELLED_TEXT);
-    this.#waiting.delete(actor);
+    const { address, hasHttpCalls, hasAnswersBesidesTimers } = actor;
+    if (hasHttpCalls || hasAnswersBesidesTimers) this.#host.ports.logError(address, DROPPED_TEXT);
     this.#host.control({ kind: "destroy", actor: address });
+    // An entry that waits for space is dropped if the actor gets work meanwhile, which then needs its deadline.
+    if (!actor.isEnding) this.#waiting.delete(actor);
   }
 
   tick(): void {
@@ -53,7 +57,7 @@ export class Endings {
       this.#waiting.delete(actor);
       if (!actor.isEnding || endDeadline === undefined) continue;
       // An actor that waits only for its sockets needs no deadline, because their time to resume is limited.
-      if (!actor.isFinishing) actor.endDeadline = undefined;
+      if (!actor.delaysEnd) actor.endDeadline = undefined;
       else if (oldWork.holdMs > 0) this.#setDeadline(actor);
       else endDeadline.hasPassed = true;
       turns.wake(actor);
