@@ -18,6 +18,7 @@ import type { AgentShare } from "./state/agent-share.ts";
 import { type StandIn, TRAIT } from "./state/agent-sleepers.ts";
 import type { DeadLetterRecord } from "./state/dead-letter-store.ts";
 import { sentOf } from "./state/outbox.ts";
+import { mustRestore } from "./state/pending-restore.ts";
 import type { PartitionProcessor } from "./processor.ts";
 import { flagGenerationOf } from "./state/flags/agent-flags.ts";
 import type { PartitionState } from "./state/partition-state.ts";
@@ -206,6 +207,8 @@ function countActors(awake: Iterable<Actor>, standIns: readonly StandIn[]): Acto
     if (actor.hasMemory && actor.pin !== undefined) pinned.set(id, (pinned.get(id) ?? 0) + actors);
     if (!actor.isOutdated && id === actor.agent.assignedTo(actor).id) return;
     const reason = outdatedReason(actor);
+    // An idle actor does not stay on its version, although a sleeper's restore waits for the background wakes.
+    if (reason === "idle" && mustRestore(actor)) return;
     const group = outdated.getOrInsert(`${reason} ${version}`, {
       version,
       reason,

@@ -140,8 +140,7 @@ export const ACTOR_RULES: AccessRules<ActorServiceService> = {
   deleteActor: change("agents.deploy", actor),
   deleteActors: {
     ...change("agents.deploy", ofAgent),
-    detail: ({ keyPrefix, dryRun }) =>
-      `${dryRun ? "dry run for " : ""}keys that begin with ${keyPrefix}`,
+    detail: ({ keyPrefix }) => `keys that begin with ${keyPrefix}`,
   },
   resetActor: { ...change("agents.operate", actor), ...actorAnswer },
   revertActor: {

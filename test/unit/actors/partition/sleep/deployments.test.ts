@@ -140,6 +140,18 @@ test("a rollback restores the sleepers that were upgraded, with their timers, an
   expectSameAsLog(driver);
 });
 
+test("sleepers that a rollback has yet to restore don't count as outdated", () => {
+  const driver = withSleepers();
+  deploy(driver, newVersion(driver));
+  sendAll(driver, [at(0), at(1), BEN], "put key bad");
+  checkpointNow(driver);
+  sleep(driver);
+  const rollback = { kind: "deploy", agent: AGENT, revision: 1, resetMemory: false } as const;
+  driver.control({ ...rollback, restore: true, atMs: driver.nowMs, generation: ++generation });
+  expect(driver.state.actors.size).toBe(0);
+  expect(shareOf(driver).outdated).toMatchObject([{ actors: 1, examples: [BEN] }]);
+});
+
 test("a sleeper's restore point expires", () => {
   const driver = withSleepers();
   deploy(driver, newVersion(driver));
