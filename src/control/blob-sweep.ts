@@ -5,7 +5,7 @@
  */
 import type { Logger } from "../base/log/log.ts";
 import type { Storage } from "../storage/index.ts";
-import { referencesOfHistory } from "../actors/log/index.ts";
+import { blobsOfHistory } from "../actors/log/index.ts";
 import type { PartitionAccess } from "../actors/pool/index.ts";
 
 export interface BlobSweepPorts {
@@ -32,7 +32,7 @@ export class BlobSweep {
     const position = await blobs.position();
     const stored = await blobs.list();
     const byPartition = await partitions.queryAll("blobs");
-    const { blobs: kept } = await referencesOfHistory(storage);
+    const kept = await blobsOfHistory(storage, new Set(byPartition.flat()));
     const referenced = new Set([
       ...(await this.ports.agentBlobs()),
       ...byPartition.flat(),

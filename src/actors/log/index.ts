@@ -29,7 +29,7 @@ export {
   historyRecord,
   referencesOfHistory,
 } from "./kept-starts.ts";
-export { oldestFrame } from "./load-starts.ts";
+export { blobsOfHistory, oldestFrame } from "./load-starts.ts";
 export { LogAppender } from "./log-appender.ts";
 export { LogRetention, PURGE_DELAY_MS } from "./log-retention.ts";
 export { scanInTimeOrder, type ScannedFrame } from "./log-scan.ts";

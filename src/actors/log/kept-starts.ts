@@ -59,10 +59,14 @@ export function historyRecord(partition: number): JsonRecord<HistoryRecord> {
   return new JsonRecord(historyKeyOf(partition));
 }
 
-/** Returns the blobs and the revisions that the starts and excerpts of all partitions reference, also those of other nodes. */
+/** Returns the blobs and the revisions that the starts and excerpts of all partitions reference, also those of other nodes. `blobs` lacks those of `lastStarts`. */
 export async function referencesOfHistory({
   records,
-}: Pick<Storage, "records">): Promise<{ blobs: string[]; revisions: number[] }> {
+}: Pick<Storage, "records">): Promise<{
+  blobs: string[];
+  revisions: number[];
+  lastStarts: KeptStart[];
+}> {
   const stored = await records.list(HISTORY_PREFIX);
   const all = stored.map(({ value }) => decodeJson<HistoryRecord>(value));
   const excerpts = all.flatMap((record) => record.excerpts ?? []);
@@ -74,6 +78,7 @@ export async function referencesOfHistory({
     revisions: [...all.flatMap(({ starts }) => starts), ...excerpts].flatMap(
       (each) => each.revisions,
     ),
+    lastStarts: all.flatMap(({ starts }) => starts.slice(-1)),
   };
 }
 

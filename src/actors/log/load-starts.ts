@@ -9,7 +9,12 @@ import type { Storage } from "../../storage/index.ts";
 import { packsOfCheckpoint } from "../partition/checkpoint/checkpoint-packs.ts";
 import type { DurableCheckpoint } from "../partition/checkpoint/durable-checkpoint.ts";
 import { hashesOf } from "./excerpts.ts";
-import { type HistoryRecord, type KeptStart, KeptStarts } from "./kept-starts.ts";
+import {
+  type HistoryRecord,
+  type KeptStart,
+  KeptStarts,
+  referencesOfHistory,
+} from "./kept-starts.ts";
 
 type Stored = Pick<Storage, "log" | "blobs">;
 
@@ -88,13 +93,27 @@ function fromOldestFrame(
   return kept;
 }
 
+/**
+ * Returns the blobs that the stored histories need besides the `current` ones of the partitions. Called before unreferenced blobs are deleted.
+ * A record does not list the blobs of its last start, so that checkpoint is read if the partition has a newer one.
+ */
+export async function blobsOfHistory(
+  storage: Pick<Storage, "blobs" | "records">,
+  current: ReadonlySet<string>,
+): Promise<string[]> {
+  const { blobs, lastStarts } = await referencesOfHistory(storage);
+  for (const start of lastStarts.filter(({ sha256 = "" }) => !current.has(sha256)))
+    for (const [sha256] of (await blobsOf(storage, start)) ?? []) blobs.push(sha256);
+  return blobs;
+}
+
 async function missingOf({ blobs }: Stored, hashes: readonly string[]): Promise<Set<string>> {
   const found = await Promise.all(hashes.map((sha256) => blobs.readRange(sha256, 0, 0)));
   return new Set(hashes.filter((_, i) => found[i] === undefined));
 }
 
 async function blobsOf(
-  { blobs }: Stored,
+  { blobs }: Pick<Stored, "blobs">,
   { sha256 }: KeptStart,
 ): Promise<DurableCheckpoint["blobs"] | undefined> {
   if (sha256 === undefined) return [];

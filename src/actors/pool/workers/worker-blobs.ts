@@ -11,7 +11,7 @@ import { setTimeout as wait } from "node:timers/promises";
 import { asBuffer } from "../../../base/bytes.ts";
 import { hasCode } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
-import { referencesOfHistory } from "../../log/kept-starts.ts";
+import { blobsOfHistory } from "../../log/load-starts.ts";
 import type { LogRetention } from "../../log/log-retention.ts";
 import type { KernelWatcher } from "../../contract/kernel-watcher.ts";
 import type { Storage } from "../../../storage/index.ts";
@@ -133,7 +133,10 @@ export class WorkerBlobs {
 
   /** Deletes the blobs that were found at the start, except those that are referenced or were stored again. */
   async removeOrphans(referenced: readonly string[]): Promise<void> {
-    const kept = [...this.retention.blobs, ...(await referencesOfHistory(this.storage)).blobs];
+    const kept = [
+      ...this.retention.blobs,
+      ...(await blobsOfHistory(this.storage, new Set(referenced))),
+    ];
     for (const sha256 of [...referenced, ...kept]) this.orphans.delete(sha256);
     const blobs = this.orphans.size;
     for (const sha256 of this.orphans) await this.storage.blobs.delete(sha256);
