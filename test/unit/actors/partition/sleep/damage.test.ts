@@ -106,7 +106,7 @@ test("a recovery fails if it can't read an actor that has woken since its checkp
   driver.checkpoint();
   driver.ask(ANNA, "count 1");
   damage(driver);
-  expect(() => driver.restart()).toThrow(expect.objectContaining({ code: "STORAGE_CORRUPT" }));
+  expect(() => driver.restart()).toThrow(/Stored data of sleeping actors .* of blob [\da-f]{64}/);
 });
 
 test.for([isPart, hasValues])(
