@@ -90,8 +90,8 @@ export class PartitionProcessor {
   readonly crashSuspects: CrashSuspects;
   readonly pressure: BackPressure;
   private readonly backoff = new MinHeap<Actor>();
-  /** Called after an entry that may have given sleeping actors work. */
-  onChange: (() => void) | undefined;
+  /** Called after an entry that may have given sleeping actors work, with their agent if the entry names one. */
+  onChange: ((agent?: string) => void) | undefined;
   /** Tells whether sends from the NATS stream wait for an actor. The stream's intake sets it. */
   readonly streamed = {
     waitsFor: (_address: string): boolean => false,

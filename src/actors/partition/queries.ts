@@ -71,7 +71,7 @@ const ANSWERS: {
       }
     );
   },
-  agents: (processor, { isBrief }) => agentShares(processor, isBrief),
+  agents: (processor, { isBrief, only }) => agentShares(processor, isBrief, only),
   schedules: scheduleShares,
   revisions: ({ state }) => state.revisions.ids,
   "log-end": ({ state }) => ({
@@ -144,8 +144,14 @@ function sleepingFailures(state: PartitionState, share: AgentShare): number {
   return sum(failed.map(({ actors }) => actors));
 }
 
-function agentShares(processor: PartitionProcessor, isBrief = false): AgentShareInfo[] {
-  return [...processor.state.agents.values()].map((share) => ({
+function agentShares(
+  processor: PartitionProcessor,
+  isBrief = false,
+  only?: string,
+): AgentShareInfo[] {
+  const { agents } = processor.state;
+  const shares = only === undefined ? [...agents.values()] : [agents.get(only) ?? []].flat();
+  return shares.map((share) => ({
     name: share.name,
     actors: share.actorCount,
     memoryBytes: share.memoryBytes,

@@ -45,8 +45,8 @@ interface Reads {
   ];
   "dead-letters": [AddressFilter & { readonly after: number; readonly max: number }, DeadLetter[]];
   "dead-letter": [{ readonly seq: number }, RetriableLetter | undefined];
-  /** `isBrief` leaves out the counts that need a pass over all actors. */
-  agents: [{ readonly isBrief?: boolean }, AgentShareInfo[]];
+  /** `isBrief` leaves out the counts that need a pass over all actors. `only` names the one agent of interest, which earlier releases ignore. */
+  agents: [{ readonly isBrief?: boolean; readonly only?: string | undefined }, AgentShareInfo[]];
   /** An upgrade dry run: upgrades copies of some actors to the revision. */
   rehearse: [{ readonly revision: number; readonly actorsMax: number }, readonly RehearsedActor[]];
   /** The state of an actor before a revert. Undefined if its agent is not deployed. Needs cluster version 6. */

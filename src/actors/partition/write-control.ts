@@ -73,7 +73,8 @@ export function writeControl(host: PartitionProcessor, given: Control, done?: Co
     if (control.kind === "cluster-version") frames.writer.raisesClusterVersion = true;
     const follow = applyControl(state, control, (id) => ports.revision(id));
     if (CHANGES_QUOTAS.has(control.kind)) ports.reviewQuotas(state);
-    if (CHANGES_SLEEPERS.has(control.kind)) host.onChange?.();
+    if (CHANGES_SLEEPERS.has(control.kind))
+      host.onChange?.("agent" in control ? control.agent : undefined);
     host.mail.http.changed(asksAffectedBy(host, control));
     host.oldWork.controlled(control, follow.deliveries);
     followUp(host, follow);

@@ -136,7 +136,7 @@ export class AgentController {
   async sharesOf(agent: string, isBrief = false): Promise<AgentShareInfo[]> {
     const { partitions } = this.#ports;
     const found = partitions.ids.map((partition) =>
-      partitions.query({ kind: "agents", partition, isBrief }),
+      partitions.query({ kind: "agents", partition, isBrief, only: agent }),
     );
     return (await Promise.all(found)).flat().filter(({ name }) => name === agent);
   }

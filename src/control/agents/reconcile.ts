@@ -8,14 +8,15 @@ import type { AgentRegistry } from "./agent-registry.ts";
  * in which a change to an agent reaches a partition. `only` limits the work to one agent.
  */
 export async function reconcile(
-  registry: Pick<AgentRegistry, "all">,
+  registry: Pick<AgentRegistry, "all" | "named">,
   partition: number,
   calls: Pick<PartitionCalls, "query" | "control">,
   only?: string,
 ): Promise<void> {
-  const found = await calls.query({ kind: "agents", partition, isBrief: true });
+  const found = await calls.query({ kind: "agents", partition, isBrief: true, only });
   const shares = new Map(found.map((share) => [share.name, share]));
-  const records = new Map(registry.all().map((each) => [fullName(each), each]));
+  const known = only === undefined ? registry.all() : [registry.named(only) ?? []].flat();
+  const records = new Map(known.map((each) => [fullName(each), each]));
   const agents = only === undefined ? new Set([...records.keys(), ...shares.keys()]) : [only];
   const controls = [...agents].flatMap((agent) => {
     const record = records.get(agent);

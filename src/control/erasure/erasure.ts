@@ -219,7 +219,12 @@ export class Erasure implements ErasureOperations {
 
   /** Whether actors of the agent have expired or destroyed themselves. The history may then have data of any key. */
   async #mayHaveEnded(address: string, partition: number): Promise<boolean> {
-    const shares = await this.#ports.partitions.query({ kind: "agents", partition, isBrief: true });
+    const shares = await this.#ports.partitions.query({
+      kind: "agents",
+      partition,
+      isBrief: true,
+      only: agentOf(address),
+    });
     return shares.some(
       ({ name, hasEndedActors }) => name === agentOf(address) && hasEndedActors === true,
     );

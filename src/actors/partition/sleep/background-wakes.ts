@@ -44,6 +44,8 @@ export class BackgroundWakes {
   readonly #jobs = new Set<Job>();
   /** Time of the next search for work, on the `elapsedMs` clock. */
   #lookAtMs = 0;
+  /** Agents whose sleepers must be searched before that time. */
+  readonly #changed = new Set<string>();
   /** Controls that wait for an earlier one, whose sleepers are being woken. */
   readonly #controls = new Queue<() => void>();
   #isWakingFirst = false;
@@ -58,13 +60,15 @@ export class BackgroundWakes {
   }
 
   get tickInMs(): number {
-    const isIdle = this.#lookAtMs === Infinity || this.#host.state.sleepers.count === 0;
-    return isIdle ? Infinity : this.#lookAtMs - this.#host.clock.elapsedMs();
+    const atMs = this.#changed.size > 0 ? 0 : this.#lookAtMs;
+    const isIdle = atMs === Infinity || this.#host.state.sleepers.count === 0;
+    return isIdle ? Infinity : atMs - this.#host.clock.elapsedMs();
   }
 
-  /** Called when sleepers may have got work. */
-  review(): void {
-    this.#lookAtMs = 0;
+  /** Called when sleepers may have got work, with their agent if it is only one. */
+  review(agent?: string): void {
+    if (agent === undefined) this.#lookAtMs = 0;
+    else if (this.#host.state.sleepers.count > 0) this.#changed.add(agent);
   }
 
   /** Called in each round of the worker's loop while the partition is open. */
@@ -74,12 +78,16 @@ export class BackgroundWakes {
       if (job.isDone && this.#jobs.delete(job)) this.review();
     }
     if (this.tickInMs > 0) return;
-    const { state } = this.#host;
+    const { state, clock } = this.#host;
     const shares = [...state.agents.values()].filter(({ sleepers }) => sleepers?.count);
     state.sleepers.hasDeadlines = shares.some(
       ({ sleepers }) => sleepers!.nextDueMs < Infinity && sleepers!.has(TRAIT.asks),
     );
-    this.#lookAtMs = minOf(shares.map((share) => this.#look(share)));
+    const isAll = this.#lookAtMs <= clock.elapsedMs();
+    const due = isAll ? shares : shares.filter(({ name }) => this.#changed.has(name));
+    this.#changed.clear();
+    const nextMs = minOf(due.map((share) => this.#look(share)));
+    this.#lookAtMs = isAll ? nextMs : Math.min(nextMs, this.#lookAtMs);
   }
 
   /**

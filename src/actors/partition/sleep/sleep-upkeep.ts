@@ -110,8 +110,8 @@ export class SleepUpkeep {
             .flatMap(({ sleepers, name }) => (sleepers ? [[sleepers.number, name] as const] : [])),
         ),
     });
-    host.onChange = () => {
-      this.background.review();
+    host.onChange = (agent) => {
+      this.background.review(agent);
       this.rewriter.review();
       this.expiry.review();
     };

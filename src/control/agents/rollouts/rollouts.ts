@@ -80,7 +80,7 @@ export class Rollouts {
     const { rollbackIf } = registry.revision(rollout.to.revision).manifest.upgrade;
     const answers = await Promise.allSettled(
       partitions.ids.map((partition) =>
-        partitions.query({ kind: "agents", partition, isBrief: true }),
+        partitions.query({ kind: "agents", partition, isBrief: true, only: fullName(record) }),
       ),
     );
     const shares = answers
