@@ -60,9 +60,7 @@ export function historyRecord(partition: number): JsonRecord<HistoryRecord> {
 }
 
 /** Returns the blobs and the revisions that the starts and excerpts of all partitions reference, also those of other nodes. `blobs` lacks those of `lastStarts`. */
-export async function referencesOfHistory({
-  records,
-}: Pick<Storage, "records">): Promise<{
+export async function referencesOfHistory({ records }: Pick<Storage, "records">): Promise<{
   blobs: string[];
   revisions: number[];
   lastStarts: KeptStart[];
