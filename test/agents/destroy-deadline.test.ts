@@ -70,7 +70,7 @@ test("a handler of a reentrant agent becomes a dead letter after five minutes", 
   expect(infoOf(driver, ACTOR)!.reason).toContain("has called destroy");
   pass(driver, MINUTE_MS);
   expect(results()).toEqual(["AGENT_FAILED", "destroy 2", "next 1"]);
-  expect(JSON.stringify(lettersIn(driver))).toContain("five minutes after its actor had called");
+  expect(JSON.stringify(lettersIn(driver))).toContain("has waited five minutes");
   expectSameAsLog(driver);
 });
 
@@ -122,9 +122,8 @@ function closeSocket(driver: ShardDriver): void {
 }
 
 function leaving(...before: string[]): ShardDriver {
-  const driver = sleepyShard([
-    { name: "job", wasm, guestKind: "quickjs", spec: "reentrant: true" },
-  ]);
+  const spec = "reentrant: true, egress: [{host: example.com}]";
+  const driver = sleepyShard([{ name: "job", wasm, guestKind: "quickjs", spec }]);
   for (const order of [...before, "leave"]) driver.submit(ACTOR, order);
   driver.settle();
   for (const minutes of [5, 5]) pass(driver, minutes * MINUTE_MS);
@@ -150,6 +149,25 @@ test("onClose may await after the deadline has ended another handler", () => {
     undefined,
     "forfeit,closed",
   ]);
+});
+
+test("onClose may await if its event has waited behind an overdue handler", () => {
+  const driver = sleepyShard([
+    { name: "job", wasm, guestKind: "quickjs", spec: "reentrant: true" },
+  ]);
+  for (const order of ["race", "slow-close", "leave"]) driver.submit(ACTOR, order);
+  closeSocket(driver);
+  for (const minutes of [5, 1]) pass(driver, minutes * MINUTE_MS);
+  expect(lettersIn(driver)).toHaveLength(1);
+  expect([infoOf(driver, ACTOR), driver.ask(PEER, "heard")?.text]).toEqual([
+    undefined,
+    "forfeit,closed",
+  ]);
+});
+
+test("calls get no more time because a socket is closing", () => {
+  const driver = leaving("poll");
+  expect(driver.ask(ACTOR, "next")?.text).toBe("next 1");
 });
 
 test("the next actor inherits a closing socket with its exact data, and runs no onClose", () => {

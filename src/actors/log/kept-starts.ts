@@ -59,7 +59,7 @@ export function historyRecord(partition: number): JsonRecord<HistoryRecord> {
   return new JsonRecord(historyKeyOf(partition));
 }
 
-/** Returns the blobs and the revisions that the starts and excerpts of all partitions reference, also those of other nodes. `blobs` lacks those of `lastStarts`. */
+/** Returns the blobs and the revisions that the starts and excerpts of all partitions reference, also those of other nodes. `blobsOfHistory` adds the blobs of `lastStarts`. */
 export async function referencesOfHistory({ records }: Pick<Storage, "records">): Promise<{
   blobs: string[];
   revisions: number[];

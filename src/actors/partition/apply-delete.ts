@@ -61,7 +61,7 @@ export function endActor(
     actor.agent.countActor(state.id, -1);
     return;
   }
-  // Keeps the sockets' keys meanwhile, because deleting one forgets the number that deduplicates its messages.
+  // Overwrites the sockets' keys without deleting them first, because a deletion forgets the number that deduplicates its messages.
   const sockets = inheritedSockets(actor);
   dropStoredData(state, actor, follow, sockets);
   for (const [key, value] of sockets) state.putState(actor, key, value);

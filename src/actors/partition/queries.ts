@@ -213,7 +213,7 @@ function countActors(awake: Iterable<Actor>, standIns: readonly StandIn[]): Acto
     if (actor.hasMemory && actor.pin !== undefined) pinned.set(id, (pinned.get(id) ?? 0) + actors);
     if (!actor.isOutdated && id === actor.agent.assignedTo(actor).id) return;
     const reason = outdatedReason(actor);
-    // An idle actor does not stay on its version, although a sleeper's restore waits for the background wakes.
+    // Omits idle actors whose restore is due: the background wakes restore them soon.
     if (reason === "idle" && mustRestore(actor)) return;
     const group = outdated.getOrInsert(`${reason} ${version}`, {
       version,

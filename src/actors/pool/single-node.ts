@@ -53,6 +53,7 @@ export class SingleNode implements Cluster {
     if (recovered.length < partitions) await this.#lost.promise;
     const named = [...this.#ports.agentBlobs(), ...recovered.flatMap((each) => each.blobs)];
     // Waits for the history, which references blobs too. It may still be loading, or be outdated because a repeated recovery found a newer checkpoint.
+    // Another repeated recovery can unload it again, so `removeOrphans` also reads the stored histories.
     await blobs.recovered(recovered);
     await blobs.removeOrphans(named);
     await pool.space.make();

@@ -84,9 +84,9 @@ export class BackgroundWakes {
       ({ sleepers }) => sleepers!.nextDueMs < Infinity && sleepers!.has(TRAIT.asks),
     );
     const isAll = this.#lookAtMs <= clock.elapsedMs();
-    const due = isAll ? shares : shares.filter(({ name }) => this.#changed.has(name));
+    const chosen = isAll ? shares : shares.filter(({ name }) => this.#changed.has(name));
     this.#changed.clear();
-    const nextMs = minOf(due.map((share) => this.#look(share)));
+    const nextMs = minOf(chosen.map((share) => this.#look(share)));
     this.#lookAtMs = isAll ? nextMs : Math.min(nextMs, this.#lookAtMs);
   }
 

@@ -147,6 +147,16 @@ export interface HttpRequest {
   mayHaveLeft: boolean;
 }
 
+/** Limits the work of an actor that has called `destroy` (see ../turns/endings.ts). Only used in live processing. */
+interface EndDeadline {
+  /** On the `servedMs` clock. Infinity while no work is waited for. */
+  atMs: number;
+  /** Set at the first deadline. HTTP calls and replies that no handler awaits no longer delay the end then. */
+  hasPassed: boolean;
+  /** Set from a deadline until the handlers that were open at it have ended. */
+  endsHandlers: boolean;
+}
+
 /** Location of an actor's image. */
 export interface ActorImage {
   readonly ref: ImageRef;
@@ -235,8 +245,7 @@ export class Actor {
   firstPosition = 0;
   /** Set by a turn that has called `destroy`. The actor takes no new message, and ends as soon as `mayEnd` is true. */
   isEnding = false;
-  /** Time on the `servedMs` clock until which an ending actor may finish its work (see ../turns/endings.ts). Only used in live processing. */
-  endDeadline: { readonly atMs: number; hasPassed: boolean } | undefined = undefined;
+  endDeadline: EndDeadline | undefined = undefined;
   /** Set whenever the actor is looked up or gets work. A batch of sleepers clears it, to learn whether its stored record is still true. */
   isUsed = false;
   flags: ActorFlags | undefined = undefined;

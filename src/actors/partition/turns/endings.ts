@@ -7,7 +7,7 @@ import type { Actor } from "../state/actor.ts";
 import type { TurnHost } from "./turn-host.ts";
 
 const ENDING_MS_MAX = 300_000;
-const OVERDUE_REASON = "it was still open five minutes after its actor had called destroy";
+const OVERDUE_REASON = "its actor had called destroy, and has waited five minutes for it";
 const DROPPED_TEXT = "ended the actor five minutes after destroy, and dropped its unfinished work";
 
 export class Endings {
@@ -26,18 +26,18 @@ export class Endings {
 
   /** Called whenever an actor that has called `destroy` may have got work. Returns whether `advance` has something to do. */
   review(actor: Actor): boolean {
-    if (actor.mayEnd || mustEndHandlers(actor)) return true;
-    // No message waits, so the actor stays for its sockets. Their `onClose` must not find the deadline passed.
-    if (actor.endDeadline?.hasPassed === true && actor.handlers.size + actor.inbox.length === 0)
-      actor.endDeadline = undefined;
-    if (actor.endDeadline === undefined && actor.delaysEnd) this.#setDeadline(actor);
+    const { endDeadline } = actor;
+    // A later handler, such as `onClose`, gets its own deadline.
+    if (endDeadline !== undefined && actor.handlers.size === 0) endDeadline.endsHandlers = false;
+    if (actor.mayEnd || endDeadline?.endsHandlers === true) return true;
+    if ((endDeadline?.atMs ?? Infinity) === Infinity && actor.delaysEnd) this.#setDeadline(actor);
     return false;
   }
 
-  /** Called between two turns of the actor. */
+  /** Called between two turns of the actor, right after `review`. */
   advance(actor: Actor): void {
-    if (mustEndHandlers(actor)) this.#host.endHandlers(actor, "AGENT_FAILED", OVERDUE_REASON);
-    else this.endIfDone(actor);
+    if (actor.mayEnd) this.endIfDone(actor);
+    else this.#host.endHandlers(actor, "AGENT_FAILED", OVERDUE_REASON);
   }
 
   endIfDone(actor: Actor): void {
@@ -45,7 +45,7 @@ export class Endings {
     const { address, hasHttpCalls, hasAnswersBesidesTimers } = actor;
     if (hasHttpCalls || hasAnswersBesidesTimers) this.#host.ports.logError(address, DROPPED_TEXT);
     this.#host.control({ kind: "destroy", actor: address });
-    // An entry that waits for space is dropped if the actor gets work meanwhile, which then needs its deadline.
+    // A `destroy` entry that waits for space is dropped if the actor gets new work, so the deadline stays until it is applied.
     if (!actor.isEnding) this.#waiting.delete(actor);
   }
 
@@ -56,23 +56,22 @@ export class Endings {
       if (endDeadline !== undefined && endDeadline.atMs > clock.servedMs()) return;
       this.#waiting.delete(actor);
       if (!actor.isEnding || endDeadline === undefined) continue;
-      // An actor that waits only for its sockets needs no deadline, because their time to resume is limited.
-      if (!actor.delaysEnd) actor.endDeadline = undefined;
-      else if (oldWork.holdMs > 0) this.#setDeadline(actor);
-      else endDeadline.hasPassed = true;
+      endDeadline.atMs = Infinity;
+      // The wait for sockets has no deadline, because their time to resume is limited. Work that a pause holds back gets a new one.
+      if (actor.delaysEnd && oldWork.holdMs <= 0) {
+        endDeadline.hasPassed = true;
+        // The handler of an agent that is not reentrant has no limit, because it would hold up the mailbox without `destroy` too.
+        endDeadline.endsHandlers = actor.revision.manifest.reentrant;
+      }
       turns.wake(actor);
     }
   }
 
   #setDeadline(actor: Actor): void {
-    actor.endDeadline = { atMs: this.#host.clock.servedMs() + ENDING_MS_MAX, hasPassed: false };
+    const atMs = this.#host.clock.servedMs() + ENDING_MS_MAX;
+    const hasPassed = actor.endDeadline?.hasPassed === true;
+    actor.endDeadline = { atMs, hasPassed, endsHandlers: false };
     this.#waiting.delete(actor);
     this.#waiting.add(actor);
   }
-}
-
-/** The handler of an agent that is not reentrant has no limit, because it would hold up the mailbox without `destroy` too. */
-function mustEndHandlers({ isEnding, endDeadline, handlers, revision }: Actor): boolean {
-  if (!isEnding || endDeadline?.hasPassed !== true) return false;
-  return handlers.size > 0 && revision.manifest.reentrant;
 }

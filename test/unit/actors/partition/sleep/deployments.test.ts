@@ -152,6 +152,21 @@ test("sleepers that a rollback has yet to restore don't count as outdated", () =
   expect(shareOf(driver).outdated).toMatchObject([{ actors: 1, examples: [BEN] }]);
 });
 
+test("a sleeper's timer fires although another agent was deployed meanwhile", () => {
+  const driver = sleepyShard(["probe", "other"].map((name) => ({ name, wasm })));
+  driver.ask(ANNA, "timer 1 3600000 late");
+  driver.ask("default/other/a", "put key value");
+  sleep(driver);
+  const [revision] = driver.announce([{ name: "other", wasm: Uint8Array.from(wasm) }]);
+  const control = { kind: "deploy", agent: "default/other", resetMemory: false } as const;
+  driver.control({ ...control, revision: revision!, generation: ++generation });
+  driver.settle();
+  pass(driver, 3_600_000);
+  expect(valueOf(driver, ANNA, "timer-1")).toBe("late");
+  const only = driver.query({ kind: "agents", partition: 0, only: "default/other" });
+  expect(only).toMatchObject([{ name: "default/other", revision }]);
+});
+
 test("a sleeper's restore point expires", () => {
   const driver = withSleepers();
   deploy(driver, newVersion(driver));
