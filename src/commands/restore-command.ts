@@ -1,4 +1,5 @@
 /** `caxton backup restore`: creates the data of a node or a cluster from a backup or an archive. */
+import { setTimeout as wait } from "node:timers/promises";
 import { type Command, Option } from "commander";
 import {
   ArchiveRestore,
@@ -271,7 +272,9 @@ async function write(
   }
   const finish = await beginRestore(config.storage.directory);
   const target = await openStorage({ ...offlineOptions(config), isRestoring: true });
-  const nowMs = Math.max(Date.now(), origin.notBeforeMs);
+  // The time of a restore is stored in seconds, and tells old events from new ones. So the restore lasts until a new second has begun.
+  const nextSecondMs = (Math.floor(Date.now() / 1000) + 1) * 1000;
+  const nowMs = Math.max(nextSecondMs, origin.notBeforeMs);
   const edit = (records: Map<string, Uint8Array>): void => {
     const { name, atMs, records: added } = origin.result();
     for (const [key, value] of added) records.set(key, value);
@@ -292,6 +295,7 @@ async function write(
       ...faultPoint(process.env),
     },
   );
+  await wait(Math.min(1000, Math.max(0, nextSecondMs - Date.now())));
   await target.close();
   await finish();
 }
