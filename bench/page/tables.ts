@@ -15,6 +15,7 @@ const OUTSIDE = "outside --seconds 5";
 const WEB = "web --seconds 5";
 const HISTORY = "history --seconds 4";
 const CONSOLE = "console --seconds 5 --rounds 10";
+const SLEEPERS = "sleepers --no-archive --split 64";
 
 /** A column of this name has the row's command. */
 export const COMMAND = "command";
@@ -33,6 +34,16 @@ const SIZED_AGENTS = Object.entries({
   python: "counter in Python",
   model: "LLM agent with streaming and a tool",
 });
+
+const SLEEPER_COSTS = [
+  ["idle_pss_mb", "memory of the idle node", "MB"],
+  ["written_bytes_per_round", "written for each round of checkpoints", "bytes"],
+  ["start_cpu_seconds", "CPU time of a start", "s"],
+  ["deploy_ms", "a deployment", "ms"],
+  ["ask_p99_ms", "p99 of asks to active actors", "ms"],
+  ["wake_p99_ms", "p99 of waking a random sleeper", "ms"],
+  ["split_seconds", "a split from 16 to 64 partitions", "s"],
+] as const;
 
 // prettier-ignore
 export const TABLES: Readonly<Record<string, Table>> = {
@@ -75,6 +86,8 @@ export const TABLES: Readonly<Record<string, Table>> = {
     [HISTORY, "reading the variables at one of 100,000 turns", "p50 {variables_p50_ms} ms, at most {variables_max_ms} ms"],
     [HISTORY, "searching 10,000 sleeping actors", "{find_seconds} s; the p99 of other asks is {ask_p99_during_find_of_alone} times as long"],
   ] },
+  sleepers: { head: ["what", "with 30,000", "with 1,000,000", "ratio"], rows:
+    SLEEPER_COSTS.map(([name, what, unit]) => [SLEEPERS, what, `{few_${name}} ${unit}`, `{many_${name}} ${unit}`, `{${name}}`]) },
   operations: { head: RESULTS, rows: [
     [NEIGHBOURS, "p99 of an ask beside a busy namespace with 50 agents", "{crowd} times as long; {crowd_with_quota} times if that namespace has a quota"],
     [NEIGHBOURS, "the same beside one agent that computes, fails, logs, stores, or sends", "{computes}, {fails}, {logs}, {stores}, or {sends} times"],
