@@ -318,7 +318,8 @@ class Run {
     if (!this.#nodes.canSplit) return;
     for (const actor of this.#model.actors.values()) actor.past = [];
     this.#hadQuota = this.#model.hasQuota;
-    this.#page?.expectReset();
+    // The page can resume if its actor stays in the partition, and the log still has the frames after its position.
+    this.#page?.expectReset(0);
     await this.#nodes.split();
   }
 
