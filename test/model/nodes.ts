@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect } from "vitest";
 import { type CaxtonClient, connect } from "../../sdk/client-ts/index.ts";
+import { hashAddressText, partitionOf } from "../../src/actors/message/address.ts";
 import { restore, startOffline } from "../backup/restore-support.ts";
 import { runCommand } from "../support/command-line.ts";
 import { type NatsServer, startNatsServer } from "../support/nats-servers.ts";
@@ -125,6 +126,11 @@ export class Nodes {
 
   get canSplit(): boolean {
     return this.#partitions < PARTITIONS_MAX;
+  }
+
+  /** Whether the next split gives the actor another partition. */
+  splitMoves(address: string): boolean {
+    return partitionOf(hashAddressText(address), 2 * this.#partitions) >= this.#partitions;
   }
 
   /** Doubles the partitions. A later restore splits a backup that has fewer. */

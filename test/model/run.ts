@@ -319,7 +319,8 @@ class Run {
     for (const actor of this.#model.actors.values()) actor.past = [];
     this.#hadQuota = this.#model.hasQuota;
     // The page can resume if its actor stays in the partition, and the log still has the frames after its position.
-    this.#page?.expectReset(0);
+    if (this.#nodes.splitMoves(addressOf(ROOM))) this.#page?.expectReset();
+    else if (this.#page !== undefined) this.#page.mayReset = true;
     await this.#nodes.split();
   }
 
