@@ -295,7 +295,8 @@ async function write(
       ...faultPoint(process.env),
     },
   );
-  await wait(Math.min(1000, Math.max(0, nextSecondMs - Date.now())));
+  // `notBeforeMs` is at most two seconds ahead, unless the clocks of the machines differ.
+  await wait(Math.min(2000, Math.max(0, nowMs - Date.now())));
   await target.close();
   await finish();
 }

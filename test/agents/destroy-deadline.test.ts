@@ -15,17 +15,17 @@ const [AGENT, ACTOR, PEER] = ["default/job", "default/job/a", "default/job/peer"
 const SOCKET_KEY = "caxton.socket.one";
 const SOCKET = '"holder":"node.1","closing":true,"data":1234567890123456789';
 const SOURCE = `
-let [handled, closesSlowly] = [0, false];
+let handled = 0;
 const heard = [];
 export function onClose(_socket, _close, ctx) {
   const tell = () => ctx.send("${PEER}", "closed");
-  return closesSlowly ? ctx.sleep(1000).then(tell) : tell();
+  if (heard.includes("calling-close")) void fetch("https://example.com/");
+  return heard.includes("slow-close") ? ctx.sleep(1000).then(tell) : tell();
 }
 export async function onMessage({ text }, ctx) {
   if (text === "heard") return heard.join();
   heard.push(text);
   handled++;
-  if (text === "slow-close") closesSlowly = true;
   if (text === "destroy") ctx.destroy();
   if (text === "approval") await new Promise(() => undefined);
   if (text === "race") await Promise.race([new Promise(() => undefined), ctx.sleep(86_400_000)]);
@@ -163,6 +163,26 @@ test("onClose may await if its event has waited behind an overdue handler", () =
     undefined,
     "forfeit,closed",
   ]);
+});
+
+test("onClose gets the whole time, even if a call has used most of it", () => {
+  const spec = "reentrant: true, egress: [{host: example.com}]";
+  const driver = sleepyShard([{ name: "job", wasm, guestKind: "quickjs", spec }]);
+  for (const order of ["poll", "slow-close", "leave"]) driver.submit(ACTOR, order);
+  driver.settle();
+  pass(driver, 5 * MINUTE_MS - 500);
+  closeSocket(driver);
+  for (const ms of [500, 500]) pass(driver, ms);
+  expect([lettersIn(driver), driver.ask(PEER, "heard")?.text]).toEqual([[], "forfeit,closed"]);
+});
+
+test("a call that onClose does not await gets its time after an earlier deadline", () => {
+  const driver = leaving("race", "calling-close");
+  closeSocket(driver);
+  pass(driver, 4 * MINUTE_MS);
+  expect(infoOf(driver, ACTOR)).toBeDefined();
+  pass(driver, MINUTE_MS);
+  expect(infoOf(driver, ACTOR)).toBeUndefined();
 });
 
 test("calls get no more time because a socket is closing", () => {

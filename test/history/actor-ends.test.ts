@@ -244,7 +244,6 @@ test("an actor whose timers are lost with their blob can be deleted", async () =
     [server],
     partitions.reduce((sum, { actors }) => sum + actors, 0),
   );
-  // Actors count as asleep before their checkpoint is durable. After a kill, the log could still have the timers.
   await stop("SIGTERM");
   const owner = Buffer.alloc(4);
   owner.writeUInt32LE(ownerHashOf("default/lost/a"));

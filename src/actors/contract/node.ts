@@ -23,12 +23,13 @@ export interface PartitionStatus {
   readonly epoch: number;
   readonly frame: number;
   readonly actors: number;
-  /** The part of `actors` that is asleep. Nodes of earlier releases omit this field and the next two. */
+  /** The part of `actors` that is asleep. Nodes of earlier releases omit this field and the next three. */
   readonly sleepingActors?: number;
   /** Estimated memory of the awake durable actors, without their WebAssembly memory. */
   readonly awakeBytes?: number;
   /** Stored size of the index of the sleeping actors. */
   readonly indexBytes?: number;
+  readonly isCheckpointing?: boolean;
   readonly pendingMessages: number;
   readonly deadLetters: number;
   readonly turns: number;

@@ -11,6 +11,7 @@ import type { PartitionProcessor } from "./processor.ts";
 import type { Unreadable } from "./state/index/reading.ts";
 import type { PendingAsk } from "./state/actor.ts";
 import type { AgentShare } from "./state/agent-share.ts";
+import { mayEnd } from "./state/ending.ts";
 import { flagGenerationOf } from "./state/flags/agent-flags.ts";
 import { mustRestore } from "./state/pending-restore.ts";
 import { isSameSettings } from "./state/state-settings.ts";
@@ -166,7 +167,10 @@ function isApplied(host: PartitionProcessor, control: Control): boolean {
     const actor = host.state.actorByAddress(control.actor);
     return actor === undefined || !mustRestore(actor);
   }
-  if (control.kind === "destroy") return host.state.actorByAddress(control.actor)?.mayEnd !== true;
+  if (control.kind === "destroy") {
+    const actor = host.state.actorByAddress(control.actor);
+    return actor === undefined || !mayEnd(actor);
+  }
   if (control.kind === "flags") {
     return control.generation <= flagGenerationOf(host.state.agents.get(control.agent));
   }

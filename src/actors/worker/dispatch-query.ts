@@ -43,8 +43,12 @@ const HANDLERS: Handlers = {
   "renewal-obstacles": ({ partition }, ports, reply) =>
     reply(ports.partition(partition).checkpointer.renewalObstacles),
   status: ({ partition }, ports, reply) => {
-    const { processor, upkeep } = ports.partition(partition);
-    const counts = { ...partitionCounts(processor), awakeBytes: upkeep.awakeBytes };
+    const { processor, upkeep, checkpointer } = ports.partition(partition);
+    const counts = {
+      ...partitionCounts(processor),
+      awakeBytes: upkeep.awakeBytes,
+      isCheckpointing: checkpointer.isInProgress,
+    };
     processor.frames.afterCommit(() => reply(counts));
   },
   blobs: ({ partition }, ports, reply) => {

@@ -309,6 +309,11 @@ const KERNEL_METRICS: readonly ReadMetric<NodeStatus>[] = [
     help: "Frames written to the logs since the process started.",
     read: (s) => s.counts.frames,
   },
+  {
+    name: "caxton_checkpoints_in_progress",
+    help: "Partitions whose checkpoint has begun and is not durable yet.",
+    read: sum("isCheckpointing"),
+  },
   { name: "caxton_actors", help: "Number of actors.", read: sum("actors") },
   {
     name: "caxton_sleeping_actors",

@@ -305,6 +305,7 @@ function noCounts(partition: number): PartitionCounts {
     sleepingActors: 0,
     awakeBytes: 0,
     indexBytes: 0,
+    isCheckpointing: false,
     pendingMessages: 0,
     deadLetters: 0,
     turns: 0,

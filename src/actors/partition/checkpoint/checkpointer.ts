@@ -160,6 +160,10 @@ export class Checkpointer {
     return renewedAt;
   }
 
+  get isInProgress(): boolean {
+    return this.phase.kind !== "idle";
+  }
+
   get renewalObstacles(): string[] {
     return this.renewal.obstacles;
   }

@@ -9,12 +9,12 @@ import {
   SLEEP_TIMER_ID_MIN,
 } from "../../message/envelope-codes.ts";
 import { envelopeParts } from "../../message/envelope.ts";
+import { delaysEnd, type EndDeadline, socketUpkeepOf } from "./ending.ts";
 import type { ImageRef } from "./image-packs.ts";
 import { MessageQueue } from "./message-queue.ts";
 import { correlationOf, type PendingMessage } from "./pending-message.ts";
 import { mustRestore } from "./pending-restore.ts";
 import type { RestorePoint } from "./restore-point.ts";
-import { closingSocketKeys, isSocketUpkeep } from "./socket-events.ts";
 import { TurnIndex } from "./turn-index.ts";
 import type { TurnLog } from "./turn-index.ts";
 import type { ActorFlags } from "./flags/actor-flags.ts";
@@ -145,16 +145,6 @@ export interface HttpRequest {
    * the control entry `http-leaving`.
    */
   mayHaveLeft: boolean;
-}
-
-/** Limits the work of an actor that has called `destroy` (see ../turns/endings.ts). Only used in live processing. */
-interface EndDeadline {
-  /** On the `servedMs` clock. Infinity while no work is waited for. */
-  atMs: number;
-  /** Set at the first deadline. HTTP calls and replies that no handler awaits no longer delay the end then. */
-  hasPassed: boolean;
-  /** Set from a deadline until the handlers that were open at it have ended. */
-  endsHandlers: boolean;
 }
 
 /** Location of an actor's image. */
@@ -500,22 +490,6 @@ export class Actor {
     return this.revision.manifest.reentrant && !this.isEnding;
   }
 
-  /** Whether the actor has destroyed itself, and has finished its work and closed its sockets. A due restore undoes the call. */
-  get mayEnd(): boolean {
-    if (!this.isEnding || mustRestore(this) || this.delaysEnd) return false;
-    if (this.#socketUpkeep !== undefined) return false;
-    // If a message waits, the next actor takes over the closing sockets.
-    return this.inbox.length > 0 || closingSocketKeys(this).next().done === true;
-  }
-
-  /** Whether an ending actor has open handlers, or HTTP calls and replies that may still finish before its deadline. Its timers don't count. */
-  get delaysEnd(): boolean {
-    if (this.handlers.size > 0) return true;
-    return (
-      this.endDeadline?.hasPassed !== true && (this.hasHttpCalls || this.hasAnswersBesidesTimers)
-    );
-  }
-
   get hasAnswersBesidesTimers(): boolean {
     for (const { flags } of this.answers) if ((flags & FLAG_TIMER) === 0) return true;
     return false;
@@ -523,12 +497,6 @@ export class Actor {
 
   get hasHttpCalls(): boolean {
     return this.asks.size > 0 && this.asks.values().some(({ request }) => request !== undefined);
-  }
-
-  /** The first message, if it only resumes or ends a socket. An ending actor handles it, because it is no reason to create the next actor. */
-  get #socketUpkeep(): PendingMessage | undefined {
-    const { first } = this.inbox;
-    return first !== undefined && isSocketUpkeep(this, first) ? first : undefined;
   }
 
   get pendingMessages(): number {
@@ -548,7 +516,7 @@ export class Actor {
     if (mustRestore(this) || this.hasLastAnswers) return answer;
     if (!this.isEnding) return this.nextInOrder();
     // Holds back fired timers while the actor waits for nothing but its sockets.
-    return (this.delaysEnd ? answer : undefined) ?? this.#socketUpkeep;
+    return (delaysEnd(this) ? answer : undefined) ?? socketUpkeepOf(this);
   }
 
   /** The agent's actors share this limit. So if a deployment raises it, the higher limit also applies to actors that still run an earlier version. */

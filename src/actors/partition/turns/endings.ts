@@ -1,9 +1,12 @@
 /**
  * Ends the actors that have called `destroy`. Such an actor takes no new message, so its other work gets only a limited time.
  *
- * The deadlines are not logged, so the wait begins again when the partition is opened. It also does after a suspension or quarantine.
+ * The deadlines are not logged, so the wait begins again when the partition is opened. It also does after a suspension or quarantine,
+ * and with each `onClose`.
  */
 import type { Actor } from "../state/actor.ts";
+import { delaysEnd, mayEnd } from "../state/ending.ts";
+import { socketEventOf } from "../state/socket-events.ts";
 import type { TurnHost } from "./turn-host.ts";
 
 const ENDING_MS_MAX = 300_000;
@@ -26,22 +29,28 @@ export class Endings {
 
   /** Called whenever an actor that has called `destroy` may have got work. Returns whether `advance` has something to do. */
   review(actor: Actor): boolean {
-    const { endDeadline } = actor;
-    // A later handler, such as `onClose`, gets its own deadline.
-    if (endDeadline !== undefined && actor.handlers.size === 0) endDeadline.endsHandlers = false;
-    if (actor.mayEnd || endDeadline?.endsHandlers === true) return true;
-    if ((endDeadline?.atMs ?? Infinity) === Infinity && actor.delaysEnd) this.#setDeadline(actor);
+    const next = actor.next();
+    // A socket closes only once, so clients can't delay the end for ever.
+    if (next !== undefined && socketEventOf(next.bytes, next.offset) === "close")
+      actor.endDeadline = undefined;
+    if (mayEnd(actor) || hasOverdueHandlers(actor)) return true;
+    // The wait for sockets has no deadline, because their time to resume is limited.
+    if (actor.endDeadline === undefined && delaysEnd(actor)) {
+      actor.endDeadline = { atMs: this.#host.clock.servedMs() + ENDING_MS_MAX, hasPassed: false };
+      this.#waiting.delete(actor);
+      this.#waiting.add(actor);
+    }
     return false;
   }
 
   /** Called between two turns of the actor, right after `review`. */
   advance(actor: Actor): void {
-    if (actor.mayEnd) this.endIfDone(actor);
+    if (mayEnd(actor)) this.endIfDone(actor);
     else this.#host.endHandlers(actor, "AGENT_FAILED", OVERDUE_REASON);
   }
 
   endIfDone(actor: Actor): void {
-    if (!actor.mayEnd) return;
+    if (!mayEnd(actor)) return;
     const { address, hasHttpCalls, hasAnswersBesidesTimers } = actor;
     if (hasHttpCalls || hasAnswersBesidesTimers) this.#host.ports.logError(address, DROPPED_TEXT);
     this.#host.control({ kind: "destroy", actor: address });
@@ -56,22 +65,15 @@ export class Endings {
       if (endDeadline !== undefined && endDeadline.atMs > clock.servedMs()) return;
       this.#waiting.delete(actor);
       if (!actor.isEnding || endDeadline === undefined) continue;
-      endDeadline.atMs = Infinity;
-      // The wait for sockets has no deadline, because their time to resume is limited. Work that a pause holds back gets a new one.
-      if (actor.delaysEnd && oldWork.holdMs <= 0) {
-        endDeadline.hasPassed = true;
-        // The handler of an agent that is not reentrant has no limit, because it would hold up the mailbox without `destroy` too.
-        endDeadline.endsHandlers = actor.revision.manifest.reentrant;
-      }
+      // Work that a pause holds back gets a new deadline.
+      if (delaysEnd(actor) && oldWork.holdMs <= 0) endDeadline.hasPassed = true;
+      else actor.endDeadline = undefined;
       turns.wake(actor);
     }
   }
+}
 
-  #setDeadline(actor: Actor): void {
-    const atMs = this.#host.clock.servedMs() + ENDING_MS_MAX;
-    const hasPassed = actor.endDeadline?.hasPassed === true;
-    actor.endDeadline = { atMs, hasPassed, endsHandlers: false };
-    this.#waiting.delete(actor);
-    this.#waiting.add(actor);
-  }
+/** The handler of an agent that is not reentrant has no limit, because it would hold up the mailbox without `destroy` too. */
+function hasOverdueHandlers({ endDeadline, handlers, revision }: Actor): boolean {
+  return endDeadline?.hasPassed === true && handlers.size > 0 && revision.manifest.reentrant;
 }
