@@ -17,6 +17,7 @@ export async function onMessage(message: any, ctx: any) {
   if (verb === "add") items.push(rest);
   if (verb === "add") ctx.state.put(rest, "set");
   if (verb === "timers") for (let i = 0; i < 30; i++) setTimeout(() => items.push(rest), 3_600_000);
+  if (verb === "fail") throw new Error(rest);
   if (verb === "destroy") ctx.destroy();
   if (verb === "destroy" && rest) items.push((await ctx.ask(rest, "add asked")).text);
   return items.join();
@@ -211,6 +212,30 @@ test("a deletion by prefix has a dry run, and deletes exactly these actors with 
   expect(await client.actors.deleteActor({ address: `default/tenant/${gone[7]}` })).toMatchObject({
     existed: false,
   });
+});
+
+test("a deletion by prefix erases the dead letters and replies of ended actors", async () => {
+  const ask = await deploy("left", "{attemptsMax: 1}");
+  await ask("b", "add one");
+  await ask("b", "destroy default/left/t/asked");
+  const repeated = () => client.ask("default/left/t/replied", "add SECRET", { id: "planted" });
+  await repeated();
+  await expect(ask("t/failed", "fail SECRET")).rejects.toThrow();
+  for (const key of ["t/replied", "t/failed"]) await ask(key, "destroy");
+  expect(await keysOf("left")).toEqual(["t/asked"]);
+
+  const request = { namespace: "default", agent: "left", keyPrefix: "t/", pageSize: 1 };
+  const deleted: string[] = [];
+  let pageToken = "";
+  do {
+    const page = await client.actors.deleteActors({ ...request, pageToken });
+    deleted.push(...page.addresses.map((address) => address.split("/").at(-1)!));
+    pageToken = page.nextPageToken;
+  } while (pageToken !== "");
+  expect(deleted.sort()).toEqual(["asked", "failed", "replied"]);
+  expect((await client.actors.deleteActors({ ...request, dryRun: true })).addresses).toEqual([]);
+  expect(await caxton("dead-letters", "list", "--json")).not.toContain("left");
+  await expect(repeated()).rejects.toMatchObject({ code: "ACTOR_DELETED" });
 });
 
 test("a kill during a deletion by prefix leaves no history of the deleted actors", async () => {

@@ -377,6 +377,22 @@ describe("a lost connection", () => {
     await afterCloses("banned", 1);
   });
 
+  test("can't be resumed at a position from before its opening", async () => {
+    const url = urlOf("room/rooms/newcomer");
+    const member = Guest.hello(url, {});
+    const after = (await member.greeting()).at.replace("~", "");
+    await ask("newcomer", { say: "say secret" });
+    await until(() => member.got.join().includes("say secret"));
+    const { secret } = (await Guest.hello(url, {}).greeting()).open;
+    const [random] = secret.split(".");
+    for (const tried of [random, `${random}.${after}`, secret]) {
+      const again = Guest.hello(url, { resume: { secret: tried, after } });
+      await until(() => again.got.length > 0 || again.socket.readyState === again.socket.CLOSED);
+      expect(again.got).toEqual([]);
+      expect((await again.closed).code).toBe(4410);
+    }
+  });
+
   test("is resumed on its node without a turn, and pings cause none", async () => {
     const member = await Member.join(proxied("room/rooms/asleep"));
     const turns = await turnsOf("asleep");

@@ -41,6 +41,8 @@ export interface OutputOperations {
    * INVALID_ARGUMENT if the position is not for this actor's partition. Must not be called from a reader.
    */
   follow(actor: string, after: string, reader: OutputReader): Following;
+  /** Compares two positions of one actor, without checking their signatures. */
+  precedes(position: string, other: string): boolean;
   /** Returns true if the handler of a stream's request is open and has not replied. */
   isStreaming(actor: string, stream: string): Promise<boolean>;
   /** Random name of this process, as `holders` reports it. */

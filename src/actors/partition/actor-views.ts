@@ -2,7 +2,7 @@
 import { DATE_MS_MAX } from "../../base/timer-delay.ts";
 import type { ActorWait } from "../contract/activity.ts";
 import type { ActivityOrder, ActorInfo, ActorStatus } from "../contract/actors.ts";
-import { envelopeParts } from "../message/envelope.ts";
+import { envelopeParts, receiverOf } from "../message/envelope.ts";
 import type { BlobReading } from "./state/index/reading.ts";
 import { findActor, type FoundActor, standInsOf } from "./sleep/stand-ins.ts";
 import { listSleepers } from "./sleep/stored-sleeper.ts";
@@ -12,6 +12,7 @@ import type { PartitionProcessor } from "./processor.ts";
 import type { Actor } from "./state/actor.ts";
 import { byAddress } from "./state/actor-index.ts";
 import type { AgentShare } from "./state/agent-share.ts";
+import { receiverIn } from "./state/client-message.ts";
 import { creditReason } from "./turns/credit-waits.ts";
 
 const WAITS_MAX = 100;
@@ -99,11 +100,21 @@ export function listActors(
   });
 }
 
-export function listAddresses(
+/** Includes the addresses of ended actors that still have dead letters or remembered message ids. */
+export function* listAddresses(
   { state }: PartitionProcessor,
   query: Pick<ActorsQuery, "partition" | "prefix" | "after" | "max">,
 ): BlobReading<string[]> {
-  return list(state, { ...query, kind: "actors", status: undefined }, (address) => address);
+  const { prefix, after, max } = query;
+  const existing = { ...query, kind: "actors", status: undefined } as const;
+  const found = new Set(yield* list(state, existing, (address) => address));
+  const consider = (address: string): void => {
+    if (address.startsWith(prefix) && address > after) found.add(address);
+  };
+  for (const { envelope } of state.deadLetters.values()) consider(receiverOf(envelope));
+  for (const { key } of state.clients.values())
+    if (key.startsWith(prefix)) consider(receiverIn(key));
+  return [...found].sort().slice(0, max);
 }
 
 /** `describe` returns undefined for an actor that does not match after all. */

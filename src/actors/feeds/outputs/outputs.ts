@@ -56,6 +56,10 @@ export class Outputs implements OutputOperations {
     };
   }
 
+  precedes(position: string, other: string): boolean {
+    return Number.parseInt(position, RADIX) < Number.parseInt(other, RADIX);
+  }
+
   isStreaming(actor: string, stream: string): Promise<boolean> {
     const { partitions } = this.#ports;
     const address = escapeAddress(actor);

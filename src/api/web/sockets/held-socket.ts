@@ -152,10 +152,8 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
   }
 
   #read(after: string, reader: OutputReader): Following {
-    const isEarly = after.startsWith(wire.BEFORE_OPENING);
-    const position = isEarly ? after.slice(wire.BEFORE_OPENING.length) : after;
     try {
-      return this.#api.kernel.outputs.follow(this.facts.actor, position, reader);
+      return this.#api.kernel.outputs.follow(this.facts.actor, wire.positionIn(after), reader);
     } catch (error) {
       // The position may be from before a restore of the data.
       throw hasCode(error, "INVALID_ARGUMENT") ? new CaxtonError("SOCKET_EXPIRED") : error;

@@ -121,11 +121,12 @@ export class Upgrades {
     const { target, hello, access, call, message } = admitted;
     const { receiver: actor, client = "" } = message;
     const user = message.headers!["http-user"];
-    const secret = hello?.resume?.secret ?? wire.newSecret();
-    const id = wire.socketIdOf(secret, actor, call.caller.subject, user);
     // Also shows the partition's owner that this process lives, before the actor names it as a holder.
-    const present = wire.BEFORE_OPENING + (await kernel.outputs.position(actor));
+    const present = await kernel.outputs.position(actor);
     if (openCalls.isDraining) throw nodeIsStopping();
+    const secret = hello?.resume?.secret ?? wire.newSecret(present);
+    const at = hello?.resume?.after ?? wire.BEFORE_OPENING + present;
+    const id = wire.socketIdOf(secret, actor, call.caller.subject, user);
     const wasHere = this.#table.find(id) !== undefined;
     const { agent, origin, base, path, route, bodyBytesMax } = target;
     const isResumable = hello !== undefined;
@@ -142,9 +143,8 @@ export class Upgrades {
       user,
       isResumable,
     });
-    const at = hello?.resume?.after ?? present;
     if (hello?.resume === undefined) await this.#begin(admitted, socket, at);
-    else await this.#resume(admitted, socket, at, wasHere);
+    else await this.#resume(admitted, socket, hello.resume, wasHere);
     const open = { id, secret, pingMs: config.current.api.socketPingMs, bytesMax: bodyBytesMax };
     return { socket, greeting: wire.controlFrame({ open, at }) };
   }
@@ -165,7 +165,7 @@ export class Upgrades {
   async #resume(
     admitted: Admitted,
     socket: HeldSocket,
-    after: string,
+    { secret, after }: NonNullable<wire.Hello["resume"]>,
     wasHere: boolean,
   ): Promise<void> {
     try {
@@ -177,6 +177,16 @@ export class Upgrades {
         await this.#ask(admitted, socket, "resume");
         stored = socket.isListed ? await read() : undefined;
       }
+      // A position is valid for a whole partition, so a client may have one from before it was let into this room.
+      const opening = wire.openingIn(secret);
+      if (
+        opening !== undefined &&
+        this.#api.kernel.outputs.precedes(wire.positionIn(after), opening)
+      )
+        throw new CaxtonError(
+          "SOCKET_EXPIRED",
+          "The position is from before the socket was opened.",
+        );
       socket.isClosing ||= stored?.closing === true;
       if (socket.isClosing) await socket.requireCloseAfter(after);
       // Only now, so that strangers can't make the node read its log.

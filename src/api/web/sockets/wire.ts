@@ -68,8 +68,19 @@ export function helloIn(protocols: readonly string[]): Hello {
   }
 }
 
-export function newSecret(): string {
-  return randomBytes(18).toString("base64url");
+/** Ends with the position at which the socket opens. A client can't change that, because the socket's id is a hash of the secret. */
+export function newSecret(opening: string): string {
+  return `${randomBytes(18).toString("base64url")}.${opening}`;
+}
+
+/** Returns undefined for a secret from an earlier release. */
+export function openingIn(secret: string): string | undefined {
+  return secret.split(".")[1];
+}
+
+/** Removes the mark `BEFORE_OPENING`. */
+export function positionIn(at: string): string {
+  return at.startsWith(BEFORE_OPENING) ? at.slice(BEFORE_OPENING.length) : at;
 }
 
 /** Returns the id of a socket. Agents show ids to other clients, which still can't resume with them. */
