@@ -107,7 +107,7 @@ export function* listAddresses(
 ): BlobReading<string[]> {
   const { prefix, after, max } = query;
   const existing = { ...query, kind: "actors", status: undefined } as const;
-  const found = new Set(yield* list(state, existing, (address) => address));
+  const found = new Set(yield* list<string>(state, existing, (address) => address));
   const consider = (address: string): void => {
     if (address.startsWith(prefix) && address > after) found.add(address);
   };
