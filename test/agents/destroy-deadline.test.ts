@@ -185,8 +185,9 @@ test("a call that onClose does not await gets its time after an earlier deadline
   expect(infoOf(driver, ACTOR)).toBeUndefined();
 });
 
-test("calls get no more time because a socket is closing", () => {
+test.for(["is closing", "has closed"])("calls get no more time because a socket %s", (state) => {
   const driver = leaving("poll");
+  if (state === "has closed") closeSocket(driver);
   expect(driver.ask(ACTOR, "next")?.text).toBe("next 1");
 });
 

@@ -39,7 +39,7 @@ type ActorServiceClient interface {
 	ReleaseActor(ctx context.Context, in *ReleaseActorRequest, opts ...grpc.CallOption) (*ReleaseActorResponse, error)
 	// Deletes the actor with its state, messages and history. A later message creates a new one. A repeated call succeeds.
 	DeleteActor(ctx context.Context, in *DeleteActorRequest, opts ...grpc.CallOption) (*DeleteActorResponse, error)
-	// Deletes a page of the actors whose keys begin with a prefix, each like DeleteActor. Repeat it with `next_page_token` until that is empty.
+	// Deletes a page of the actors whose keys begin with a prefix, each like DeleteActor, including ended ones that have dead letters or remembered message ids. Repeat it with `next_page_token` until that is empty.
 	DeleteActors(ctx context.Context, in *DeleteActorsRequest, opts ...grpc.CallOption) (*DeleteActorsResponse, error)
 	// Drops the actor's memory. Keeps its key-value state and mailbox.
 	ResetActor(ctx context.Context, in *ResetActorRequest, opts ...grpc.CallOption) (*ResetActorResponse, error)
@@ -147,7 +147,7 @@ type ActorServiceServer interface {
 	ReleaseActor(context.Context, *ReleaseActorRequest) (*ReleaseActorResponse, error)
 	// Deletes the actor with its state, messages and history. A later message creates a new one. A repeated call succeeds.
 	DeleteActor(context.Context, *DeleteActorRequest) (*DeleteActorResponse, error)
-	// Deletes a page of the actors whose keys begin with a prefix, each like DeleteActor. Repeat it with `next_page_token` until that is empty.
+	// Deletes a page of the actors whose keys begin with a prefix, each like DeleteActor, including ended ones that have dead letters or remembered message ids. Repeat it with `next_page_token` until that is empty.
 	DeleteActors(context.Context, *DeleteActorsRequest) (*DeleteActorsResponse, error)
 	// Drops the actor's memory. Keeps its key-value state and mailbox.
 	ResetActor(context.Context, *ResetActorRequest) (*ResetActorResponse, error)

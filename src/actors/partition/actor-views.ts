@@ -12,7 +12,7 @@ import type { PartitionProcessor } from "./processor.ts";
 import type { Actor } from "./state/actor.ts";
 import { byAddress } from "./state/actor-index.ts";
 import type { AgentShare } from "./state/agent-share.ts";
-import { receiverIn } from "./state/client-message.ts";
+import { actorIn } from "./state/client-message.ts";
 import { creditReason } from "./turns/credit-waits.ts";
 
 const WAITS_MAX = 100;
@@ -108,12 +108,13 @@ export function* listAddresses(
   const { prefix, after, max } = query;
   const existing = { ...query, kind: "actors", status: undefined } as const;
   const found = new Set(yield* list<string>(state, existing, (address) => address));
-  const consider = (address: string): void => {
-    if (address.startsWith(prefix) && address > after) found.add(address);
+  const last = found.size === max ? [...found].at(-1) : undefined;
+  const consider = (address: string | undefined): void => {
+    if (address === undefined || address <= after || (last !== undefined && address > last)) return;
+    if (address.startsWith(prefix)) found.add(address);
   };
   for (const { envelope } of state.deadLetters.values()) consider(receiverOf(envelope));
-  for (const { key } of state.clients.values())
-    if (key.startsWith(prefix)) consider(receiverIn(key));
+  for (const { key } of state.clients.values()) if (key.startsWith(prefix)) consider(actorIn(key));
   return [...found].sort().slice(0, max);
 }
 

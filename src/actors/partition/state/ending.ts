@@ -4,10 +4,11 @@ import type { PendingMessage } from "./pending-message.ts";
 import { mustRestore } from "./pending-restore.ts";
 import { closingSocketKeys, isSocketUpkeep } from "./socket-events.ts";
 
-/** Only used in live processing. */
+/** The time limit for the work of an ending actor. Only used in live processing. */
 export interface EndDeadline {
   /** On the `servedMs` clock. */
   readonly atMs: number;
+  /** Once set, HTTP calls and replies that no handler awaits no longer delay the end. */
   hasPassed: boolean;
 }
 

@@ -2,10 +2,11 @@
  * Ends the actors that have called `destroy`. Such an actor takes no new message, so its other work gets only a limited time.
  *
  * The deadlines are not logged, so the wait begins again when the partition is opened. It also does after a suspension or quarantine,
- * and with each `onClose`.
+ * and with each `onClose` that awaits or calls.
  */
 import type { Actor } from "../state/actor.ts";
 import { delaysEnd, mayEnd } from "../state/ending.ts";
+import type { PendingMessage } from "../state/pending-message.ts";
 import { socketEventOf } from "../state/socket-events.ts";
 import type { TurnHost } from "./turn-host.ts";
 
@@ -29,10 +30,6 @@ export class Endings {
 
   /** Called whenever an actor that has called `destroy` may have got work. Returns whether `advance` has something to do. */
   review(actor: Actor): boolean {
-    const next = actor.next();
-    // A socket closes only once, so clients can't delay the end for ever.
-    if (next !== undefined && socketEventOf(next.bytes, next.offset) === "close")
-      actor.endDeadline = undefined;
     if (mayEnd(actor) || hasOverdueHandlers(actor)) return true;
     // The wait for sockets has no deadline, because their time to resume is limited.
     if (actor.endDeadline === undefined && delaysEnd(actor)) {
@@ -43,13 +40,20 @@ export class Endings {
     return false;
   }
 
+  /** Called when a turn of an actor that has called `destroy` is applied. `hasBegunWork` says that it has left its handler open, or has asked. */
+  afterTurn(actor: Actor, { bytes, offset }: PendingMessage, hasBegunWork: boolean): void {
+    // A socket closes only once, so clients can't delay the end for ever.
+    if (hasBegunWork && socketEventOf(bytes, offset) === "close") actor.endDeadline = undefined;
+    this.#endIfDone(actor);
+  }
+
   /** Called between two turns of the actor, right after `review`. */
   advance(actor: Actor): void {
-    if (mayEnd(actor)) this.endIfDone(actor);
+    if (mayEnd(actor)) this.#endIfDone(actor);
     else this.#host.endHandlers(actor, "AGENT_FAILED", OVERDUE_REASON);
   }
 
-  endIfDone(actor: Actor): void {
+  #endIfDone(actor: Actor): void {
     if (!mayEnd(actor)) return;
     const { address, hasHttpCalls, hasAnswersBesidesTimers } = actor;
     if (hasHttpCalls || hasAnswersBesidesTimers) this.#host.ports.logError(address, DROPPED_TEXT);

@@ -436,6 +436,7 @@ export class Turns {
     );
     const entry = this.frames.position(at - TURN_OVERHEAD_BYTES);
     actor.turns.add(entry, message.logPosition, message.length);
+    const asksBefore = actor.asks.size;
     const { events } = this.finish(turn, writer.bytes, at, at + to - from, this.mail.logged);
     if (turn.requests.size > 0) writer.hasShortRequests = true;
     for (const [ask, request] of turn.requests) this.state.completeRequest(ask, request);
@@ -443,7 +444,8 @@ export class Turns {
     this.mail.failures.disposeUndelivered();
     if (message.isCrashSuspect) this.host.crashSuspects.hasResult(message);
     // Does not leave this to the next batch, so that the entry is in the same frame as the reply.
-    if (actor.isEnding) this.endings.endIfDone(actor);
+    if (actor.isEnding)
+      this.endings.afterTurn(actor, message, turn.open || actor.asks.size > asksBefore);
   }
 
   private finish(

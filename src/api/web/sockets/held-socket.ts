@@ -153,7 +153,11 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
 
   #read(after: string, reader: OutputReader): Following {
     try {
-      return this.#api.kernel.outputs.follow(this.facts.actor, wire.positionIn(after), reader);
+      return this.#api.kernel.outputs.follow(
+        this.facts.actor,
+        wire.withoutOpeningMark(after),
+        reader,
+      );
     } catch (error) {
       // The position may be from before a restore of the data.
       throw hasCode(error, "INVALID_ARGUMENT") ? new CaxtonError("SOCKET_EXPIRED") : error;

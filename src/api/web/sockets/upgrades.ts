@@ -162,10 +162,20 @@ export class Upgrades {
     }
   }
 
+  /** A position is valid for a whole partition, so a client may have one from before it was let into this room. */
+  #positionOf({ secret, after }: wire.Resume): string {
+    const opening = wire.openingIn(secret);
+    if (opening === undefined) return after;
+    if (this.#api.kernel.outputs.precedes(wire.withoutOpeningMark(after), opening))
+      throw new CaxtonError("SOCKET_EXPIRED", "The position is from before the socket was opened.");
+    // The signature does not cover the mark.
+    return after === opening ? wire.BEFORE_OPENING + after : after;
+  }
+
   async #resume(
     admitted: Admitted,
     socket: HeldSocket,
-    { secret, after }: NonNullable<wire.Hello["resume"]>,
+    resume: wire.Resume,
     wasHere: boolean,
   ): Promise<void> {
     try {
@@ -177,16 +187,7 @@ export class Upgrades {
         await this.#ask(admitted, socket, "resume");
         stored = socket.isListed ? await read() : undefined;
       }
-      // A position is valid for a whole partition, so a client may have one from before it was let into this room.
-      const opening = wire.openingIn(secret);
-      if (
-        opening !== undefined &&
-        this.#api.kernel.outputs.precedes(wire.positionIn(after), opening)
-      )
-        throw new CaxtonError(
-          "SOCKET_EXPIRED",
-          "The position is from before the socket was opened.",
-        );
+      const after = this.#positionOf(resume);
       socket.isClosing ||= stored?.closing === true;
       if (socket.isClosing) await socket.requireCloseAfter(after);
       // Only now, so that strangers can't make the node read its log.

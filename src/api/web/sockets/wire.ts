@@ -53,6 +53,7 @@ const helloSchema = z.object({
 });
 
 export type Hello = z.output<typeof helloSchema>;
+export type Resume = NonNullable<Hello["resume"]>;
 
 export function offeredProtocols(header = ""): string[] {
   return header.split(",").map((name) => name.trim());
@@ -78,8 +79,7 @@ export function openingIn(secret: string): string | undefined {
   return secret.split(".")[1];
 }
 
-/** Removes the mark `BEFORE_OPENING`. */
-export function positionIn(at: string): string {
+export function withoutOpeningMark(at: string): string {
   return at.startsWith(BEFORE_OPENING) ? at.slice(BEFORE_OPENING.length) : at;
 }
 

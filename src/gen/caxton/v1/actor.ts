@@ -2589,7 +2589,7 @@ export const ActorServiceService = {
     responseSerialize: (value: DeleteActorResponse): Buffer => Buffer.from(DeleteActorResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): DeleteActorResponse => DeleteActorResponse.decode(value),
   },
-  /** Deletes a page of the actors whose keys begin with a prefix, each like DeleteActor. Repeat it with `next_page_token` until that is empty. */
+  /** Deletes a page of the actors whose keys begin with a prefix, each like DeleteActor, including ended ones that have dead letters or remembered message ids. Repeat it with `next_page_token` until that is empty. */
   deleteActors: {
     path: "/caxton.v1.ActorService/DeleteActors" as const,
     requestStream: false as const,
@@ -2639,7 +2639,7 @@ export interface ActorServiceServer extends UntypedServiceImplementation {
   releaseActor: handleUnaryCall<ReleaseActorRequest, ReleaseActorResponse>;
   /** Deletes the actor with its state, messages and history. A later message creates a new one. A repeated call succeeds. */
   deleteActor: handleUnaryCall<DeleteActorRequest, DeleteActorResponse>;
-  /** Deletes a page of the actors whose keys begin with a prefix, each like DeleteActor. Repeat it with `next_page_token` until that is empty. */
+  /** Deletes a page of the actors whose keys begin with a prefix, each like DeleteActor, including ended ones that have dead letters or remembered message ids. Repeat it with `next_page_token` until that is empty. */
   deleteActors: handleUnaryCall<DeleteActorsRequest, DeleteActorsResponse>;
   /** Drops the actor's memory. Keeps its key-value state and mailbox. */
   resetActor: handleUnaryCall<ResetActorRequest, ResetActorResponse>;
@@ -2712,7 +2712,7 @@ export interface ActorServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: DeleteActorResponse) => void,
   ): ClientUnaryCall;
-  /** Deletes a page of the actors whose keys begin with a prefix, each like DeleteActor. Repeat it with `next_page_token` until that is empty. */
+  /** Deletes a page of the actors whose keys begin with a prefix, each like DeleteActor, including ended ones that have dead letters or remembered message ids. Repeat it with `next_page_token` until that is empty. */
   deleteActors(
     request: DeleteActorsRequest,
     callback: (error: ServiceError | null, response: DeleteActorsResponse) => void,
