@@ -1,7 +1,7 @@
 /** Looks into the archive that a test's server writes. */
-import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, relative } from "node:path";
+import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import type { ArchiveReader } from "../../src/backup/archive/archive-reader.ts";
 import { type Archive, openArchive } from "../../src/backup/archive/archive.ts";
@@ -10,6 +10,7 @@ import { Past } from "../../src/history/rebuild/past.ts";
 import { ArchiveRestore } from "../../src/backup/restore/archive-restore.ts";
 import { loadConfig } from "../../src/base/config/config.ts";
 import { hasCode } from "../../src/base/errors.ts";
+import { filesIn } from "../support/files-in.ts";
 import { until } from "../support/until.ts";
 
 /** An agent that counts its messages, and keeps only the newest text. */
@@ -67,18 +68,7 @@ export async function caughtUp(archive: Archive): Promise<ArchiveReader> {
 
 /** Returns the names of the objects in a folder. */
 export function objectsIn(folder: string): string[] {
-  while (existsSync(folder)) {
-    try {
-      return readdirSync(folder, { recursive: true, withFileTypes: true })
-        .filter((entry) => entry.isFile())
-        .map(({ parentPath, name }) => relative(folder, join(parentPath, name)))
-        .filter((name) => !name.startsWith("partial/"))
-        .toSorted();
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
-    }
-  }
-  return [];
+  return existsSync(folder) ? filesIn(folder).filter((name) => !name.startsWith("partial/")) : [];
 }
 
 /** Returns the contents of all objects in a folder without encryption, decompressed. */

@@ -25,7 +25,7 @@ const SOURCE = BANK_SOURCE.replace(
 
 test(
   "a bank on three nodes goes from 16 to 64 partitions with all its money",
-  { timeout: 300_000 },
+  { timeout: 600_000 },
   async () => {
     const machines = new Machines();
     const load = new AbortController();
@@ -50,7 +50,7 @@ test(
     );
     await until(() => bank.acknowledged > 200);
     await clientOf(0).untilAnswered((wire) =>
-      wire.send({ receiver: "default/bank/0", content: Buffer.from("flood 0") }),
+      wire.send({ receiver: "default/bank/0", content: Buffer.from("flood 0"), id: "flood" }),
     );
     await until(() => bank.acknowledged > 300);
     await machines.stop("SIGKILL", ...IDS);

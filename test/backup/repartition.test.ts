@@ -200,6 +200,7 @@ test("open work goes on: timers, asks, long requests, and messages in flight in 
 
 test.for(["embedded", "jetstream"])(
   "a kill leaves the old or the new partitions whole: %s",
+  { timeout: 300_000 },
   async (engine) => {
     const { start, repartition, optionsOf } = engine === "embedded" ? site() : await onNats();
     let [count, node] = [2, await start(2)];

@@ -76,7 +76,12 @@ test("counts blobs beyond the limit of the log, also after a restart, and refuse
   await fill(first, "probe", 200);
   await expect
     .poll(() => metricsOf(first), SOON)
-    .toMatchObject({ sleeping_actors: 200, awake_actor_bytes: 0, warnings: 0 });
+    .toMatchObject({
+      sleeping_actors: 200,
+      awake_actor_bytes: 0,
+      checkpoints_in_progress: 0,
+      warnings: 0,
+    });
   await first.server.kill("SIGTERM");
 
   const node = await start({ sets, directory: first.server.directory });
@@ -219,12 +224,14 @@ test("refuses new actors when memory is nearly full, until actors are deleted", 
   let actors = 0;
   const create = (): Promise<string> =>
     node.wire.askText(`default/large/${actors++}`, LARGE).catch(String);
-  const grow = async (): Promise<string> =>
-    (await Promise.all(Array.from({ length: 4 }, create))).join();
-  const often = { timeout: 120_000, interval: 1 };
-  await expect.poll(grow, often).toMatch(/refuses new actors, because its memory is nearly full/);
+  while ((await metricsOf(node))["memory_bytes"]! < 0.85 * bytesMax) await create();
+  // Faster growth could fill the memory before the node has seen that it stays scarce.
+  const slowly = { timeout: 120_000, interval: 50 };
   await expect
-    .poll(async () => (await grow(), metricsOf(node)), often)
+    .poll(create, slowly)
+    .toMatch(/refuses new actors, because its memory is nearly full/);
+  await expect
+    .poll(async () => (await create(), metricsOf(node)), slowly)
     .toMatchObject({ growth_refused: 1, memory_scarce: 1, memory_full: 0 });
   await expect.poll(() => ask(node, ONE, "put more a"), SOON).toBe("ok");
 

@@ -1,6 +1,6 @@
 /** An agent that puts a text wherever it can, and a search for that text in files. */
-import { readdirSync, readFileSync } from "node:fs";
-import { join, relative } from "node:path";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { zstdDecompressSync } from "node:zlib";
 import { expect } from "vitest";
 import {
@@ -8,6 +8,7 @@ import {
   dictionariesOf,
 } from "../../src/actors/partition/state/image-compression.ts";
 import type { connect } from "../../sdk/client-ts/index.ts";
+import { filesIn } from "./files-in.ts";
 import type { ServerProcess } from "./server.ts";
 
 export type Client = ReturnType<typeof connect>;
@@ -65,10 +66,8 @@ export async function plant(client: Client, address: string, text: string): Prom
  */
 export function filesWith(text: string, ...directories: string[]): string[] {
   return directories.flatMap((directory) =>
-    readdirSync(directory, { recursive: true, withFileTypes: true }).flatMap((entry) => {
-      const path = join(entry.parentPath, entry.name);
-      const bytes = entry.isFile() ? readIfPresent(path) : Buffer.alloc(0);
-      const name = relative(directory, path);
+    filesIn(directory).flatMap((name) => {
+      const bytes = readIfPresent(join(directory, name));
       return [
         ...(bytes.includes(text) ? [name] : []),
         ...(imagesHave(bytes, text) ? [`${name} (compressed)`] : []),
