@@ -210,7 +210,7 @@ export const REQUEST_ERRORS = define({
     http: 404,
     retryable: false,
     text: "The agent is deployed but has no actor with that key.",
-    hint: "Actors appear with their first message; list them with 'caxton actor list'. For one that has expired or destroyed itself, see 'caxton actor history --until TIME'.",
+    hint: "Actors appear with their first message; list them with 'caxton actor list'. For one that has expired or destroyed itself, see 'caxton actor history --until TIME', with a time before its end.",
   },
   STATE_NOT_FOUND: {
     grpc: "NOT_FOUND",
