@@ -1,13 +1,6 @@
 /** A server with TLS and tokens, and everything that its clients can do wrong. */
 import { once } from "node:events";
-import {
-  copyFileSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer as createHttp } from "node:http";
 import {
   connect as connectHttp2,
@@ -24,6 +17,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { readHttpRules } from "../../src/api/rest/schema.ts";
 import { type CaxtonClient, connect, type ConnectOptions } from "../../sdk/client-ts/index.ts";
 import { makeCertificate } from "../support/certificates.ts";
+import { filesIn, readIfPresent } from "../support/files-in.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";
 import { until } from "../support/until.ts";
 import { fixtureModule, manifest } from "../support/wire.ts";
@@ -326,9 +320,9 @@ describe("a client says why it can't connect:", () => {
 test("no log line, metric, diagnostic or stored file has a token", async () => {
   const { metrics, logLines } = await operator.node.getDiagnostics({});
   const { settings } = await operator.node.getConfig({});
-  const files = readdirSync(server.directory, { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile())
-    .map((entry) => readFileSync(join(entry.parentPath, entry.name), "latin1"));
+  const files = filesIn(server.directory).map((name) =>
+    readIfPresent(join(server.directory, name)).toString("latin1"),
+  );
   const log = JSON.stringify(server.log());
   expect(log).toContain('"method":"CreateToken"');
   const outputs = [log, metrics, ...logLines, JSON.stringify(settings), ...files];

@@ -1,5 +1,4 @@
 /** An agent that puts a text wherever it can, and a search for that text in files. */
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { zstdDecompressSync } from "node:zlib";
 import { expect } from "vitest";
@@ -8,7 +7,7 @@ import {
   dictionariesOf,
 } from "../../src/actors/partition/state/image-compression.ts";
 import type { connect } from "../../sdk/client-ts/index.ts";
-import { filesIn } from "./files-in.ts";
+import { filesIn, readIfPresent } from "./files-in.ts";
 import type { ServerProcess } from "./server.ts";
 
 export type Client = ReturnType<typeof connect>;
@@ -76,14 +75,6 @@ export function filesWith(text: string, ...directories: string[]): string[] {
       ];
     }),
   );
-}
-
-function readIfPresent(path: string): Buffer {
-  try {
-    return readFileSync(path);
-  } catch {
-    return Buffer.alloc(0);
-  }
 }
 
 /** Searches the compressed images of all packs in the bytes. */

@@ -1,4 +1,4 @@
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, relative } from "node:path";
 
 /** Returns the sorted relative paths of all files below a folder, in which a running server may remove folders. */
@@ -12,5 +12,15 @@ export function filesIn(folder: string): string[] {
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== "ENOENT" || !existsSync(folder)) throw error;
     }
+  }
+}
+
+/** Returns no bytes for a file that a running server has removed. */
+export function readIfPresent(path: string): Buffer {
+  try {
+    return readFileSync(path);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+    return Buffer.alloc(0);
   }
 }

@@ -393,6 +393,20 @@ describe("a lost connection", () => {
     }
   });
 
+  test("gets no broadcast from before its opening if it is resumed without the mark", async () => {
+    const url = urlOf("room/rooms/unmarking");
+    const speaker = await Member.join(url);
+    // The broadcast follows the new socket's position, and precedes its opening, which waits in the mailbox.
+    await speaker.room.send("wait");
+    await speaker.room.send("say before");
+    const { open, at } = await Guest.hello(url, {}).greeting();
+    const again = Guest.hello(url, { resume: { secret: open.secret, after: at.replace("~", "") } });
+    await again.greeting();
+    await speaker.room.send("say after");
+    await until(() => again.got.join().includes("say after"));
+    expect(again.got.join()).not.toContain("\nsay before");
+  });
+
   test("is resumed on its node without a turn, and pings cause none", async () => {
     const member = await Member.join(proxied("room/rooms/asleep"));
     const turns = await turnsOf("asleep");

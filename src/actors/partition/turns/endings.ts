@@ -2,7 +2,7 @@
  * Ends the actors that have called `destroy`. Such an actor takes no new message, so its other work gets only a limited time.
  *
  * The deadlines are not logged, so the wait begins again when the partition is opened. It also does after a suspension or quarantine,
- * and with each `onClose` that awaits or calls.
+ * and with each `onClose` that awaits, asks or makes an HTTP call.
  */
 import type { Actor } from "../state/actor.ts";
 import { delaysEnd, mayEnd } from "../state/ending.ts";
@@ -40,7 +40,7 @@ export class Endings {
     return false;
   }
 
-  /** Called when a turn of an actor that has called `destroy` is applied. `hasBegunWork` says that it has left its handler open, or has asked. */
+  /** Called when a turn of an actor that has called `destroy` is applied. `hasBegunWork` says that the turn has left its handler open, asked, or made an HTTP call. */
   afterTurn(actor: Actor, { bytes, offset }: PendingMessage, hasBegunWork: boolean): void {
     // A socket closes only once, so clients can't delay the end for ever.
     if (hasBegunWork && socketEventOf(bytes, offset) === "close") actor.endDeadline = undefined;

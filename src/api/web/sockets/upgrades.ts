@@ -162,13 +162,13 @@ export class Upgrades {
     }
   }
 
-  /** A position is valid for a whole partition, so a client may have one from before it was let into this room. */
+  /** A position is valid for a whole partition, so a client may have one from before it connected to this room. */
   #positionOf({ secret, after }: wire.Resume): string {
     const opening = wire.openingIn(secret);
     if (opening === undefined) return after;
     if (this.#api.kernel.outputs.precedes(wire.withoutOpeningMark(after), opening))
       throw new CaxtonError("SOCKET_EXPIRED", "The position is from before the socket was opened.");
-    // The signature does not cover the mark.
+    // A client can remove the mark, which is not signed. Only this position is known to precede the turn that opened the socket.
     return after === opening ? wire.BEFORE_OPENING + after : after;
   }
 
