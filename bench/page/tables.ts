@@ -16,6 +16,7 @@ const WEB = "web --seconds 5";
 const HISTORY = "history --seconds 4";
 const CONSOLE = "console --seconds 5 --rounds 10";
 const SLEEPERS = "sleepers --no-archive --split 64";
+const SLEEPERS_ON_NATS = "sleepers --no-archive --storage jetstream --takeover";
 
 /** A column of this name has the row's command. */
 export const COMMAND = "command";
@@ -42,8 +43,21 @@ const SLEEPER_COSTS = [
   ["deploy_ms", "a deployment", "ms"],
   ["ask_p99_ms", "p99 of asks to active actors", "ms"],
   ["wake_p99_ms", "p99 of waking a random sleeper", "ms"],
-  ["split_seconds", "a split from 16 to 64 partitions", "s"],
 ] as const;
+
+/** `own` is a cost that only this command measures. */
+function sleepersTable(command: string, own: readonly [string, string, string]): Table {
+  return {
+    head: ["what", "with 30,000", "with 1,000,000", "ratio"],
+    rows: [...SLEEPER_COSTS, own].map(([name, what, unit]) => [
+      command,
+      what,
+      `{few_${name}} ${unit}`,
+      `{many_${name}} ${unit}`,
+      `{${name}}`,
+    ]),
+  };
+}
 
 // prettier-ignore
 export const TABLES: Readonly<Record<string, Table>> = {
@@ -86,8 +100,8 @@ export const TABLES: Readonly<Record<string, Table>> = {
     [HISTORY, "reading the variables at one of 100,000 turns", "p50 {variables_p50_ms} ms, at most {variables_max_ms} ms"],
     [HISTORY, "searching 10,000 sleeping actors", "{find_seconds} s; the p99 of other asks is {ask_p99_during_find_of_alone} times as long"],
   ] },
-  sleepers: { head: ["what", "with 30,000", "with 1,000,000", "ratio"], rows:
-    SLEEPER_COSTS.map(([name, what, unit]) => [SLEEPERS, what, `{few_${name}} ${unit}`, `{many_${name}} ${unit}`, `{${name}}`]) },
+  sleepers: sleepersTable(SLEEPERS, ["split_seconds", "a split from 16 to 64 partitions", "s"]),
+  takeovers: sleepersTable(SLEEPERS_ON_NATS, ["takeover_ms", "a takeover among three nodes", "ms"]),
   operations: { head: RESULTS, rows: [
     [NEIGHBOURS, "p99 of an ask beside a busy namespace with 50 agents", "{crowd} times as long; {crowd_with_quota} times if that namespace has a quota"],
     [NEIGHBOURS, "the same beside one agent that computes, fails, logs, stores, or sends", "{computes}, {fails}, {logs}, {stores}, or {sends} times"],
