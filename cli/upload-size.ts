@@ -19,7 +19,7 @@ export async function checkUploadSize(
   if (limits !== undefined && bytes > limits.moduleBytesMax) {
     const isScript = source?.$case === "bundle" && source.value.language !== "assemblyscript";
     const text = `The module or bundle has ${bytes} bytes; limits.moduleBytesMax is ${limits.moduleBytesMax}.`;
-    const { namedMemoryPages } = await import("../src/base/config/named-memory.ts");
+    const { namedMemoryPages } = await import("../src/base/config/named-limits.ts");
     const findings = sizeAdvice(
       { bytes, isScript, namedPages: namedMemoryPages(manifest) },
       limits,

@@ -61,13 +61,30 @@ export class Sight {
       PLAIN_STATUSES.has(grpc) ||
       PLAIN_CODES.has(code) ||
       (isSender && grpc === "ABORTED");
-    if (passes || this.shows(owner)) return error;
+    if (passes && (isSender || !message.includes(STACK_START))) return error;
+    if (this.shows(owner)) return error;
+    if (passes) return withoutStack(error);
     const text = !isSender && COUNTING_CODES.has(code) ? message : ERRORS[code].text;
     return new CaxtonError(code, `${text} The details need the permission contents.read.`, {
       findings: findings.filter(({ at }) => at.startsWith("spec.")),
       isAfterEffect: error.isAfterEffect,
     });
   }
+}
+
+/** The failure of a turn that has exceeded a limit ends with the program's call stack. */
+const STACK_START = "\n    at ";
+
+function withoutStack(error: CaxtonError): CaxtonError {
+  const { code, message, retryAfterMs, hint, findings, isAfterEffect } = error;
+  const end = message.indexOf(STACK_START);
+  if (end < 0) return error;
+  return new CaxtonError(code, message.slice(0, end), {
+    retryAfterMs,
+    hint,
+    findings,
+    isAfterEffect,
+  });
 }
 
 /** Errors with these statuses describe the request or the node. Those of other statuses can quote an actor, unless they are listed below. */
@@ -131,6 +148,6 @@ const PUBLIC_CODES: ReadonlySet<ErrorCode> = new Set([
 /** Returns the error that anonymous callers and end users get. */
 export function publicError(error: CaxtonError): CaxtonError {
   const { code, retryAfterMs, hint, cause, isAfterEffect } = error;
-  if (PUBLIC_CODES.has(code)) return error;
+  if (PUBLIC_CODES.has(code)) return code === "AGENT_REFUSED" ? error : withoutStack(error);
   return new CaxtonError(code, undefined, { retryAfterMs, hint, cause, isAfterEffect });
 }

@@ -1,6 +1,6 @@
 /** Errors for deployments that are too large for the node. Each error lists all limits that must be raised. */
 import type { NodeLimits } from "../base/config/config-schema.ts";
-import { namedMemoryPages } from "../base/config/named-memory.ts";
+import { namedMemoryPages } from "../base/config/named-limits.ts";
 import { CaxtonError } from "../base/errors.ts";
 import { sizeAdvice, type Upload } from "../base/size-advice.ts";
 import type { DeployRequest, DeploySource } from "../actors/contract/index.ts";

@@ -1,13 +1,12 @@
 import { hash } from "node:crypto";
 import { invariant } from "../base/assert.ts";
 import type { NodeLimits } from "../base/config/config-schema.ts";
-import { namedMemoryPages } from "../base/config/named-memory.ts";
+import { unnamedLimits } from "../base/config/named-limits.ts";
 import {
   type AgentManifest,
   type AgentRevision,
   compileManifest,
   fullName,
-  SCRIPT_CALL_DEPTH_MAX,
 } from "../actors/agent/index.ts";
 import type { DeployRequest } from "../actors/contract/index.ts";
 import { decodeDelta, type LoadedModule, withStrictGrowth } from "../actors/wasm/index.ts";
@@ -46,7 +45,7 @@ export async function buildAlone(
       limits,
       deployedVersion: undefined,
       library: { earlier: undefined },
-      choosesMemory: namedMemoryPages(request.manifest) === undefined,
+      choice: unnamedLimits(request.manifest),
     });
     if (outcome.kind === "refused") throw buildRefusal(request, limits, outcome);
     invariant(outcome.kind === "built", "a build without a deployed version has changed");
@@ -66,7 +65,7 @@ export function manifestOf(
   limits: NodeLimits,
 ): AgentManifest {
   const isScript = source.kind === "source" && source.language !== "assemblyscript";
-  return compileManifest(manifest, limits, isScript ? SCRIPT_CALL_DEPTH_MAX : undefined);
+  return compileManifest(manifest, limits, isScript);
 }
 
 export async function trialCodeOf(added: NewVersion): Promise<TrialCode> {

@@ -8,6 +8,7 @@ import { compileTypeScript } from "../../src/compile/languages/typescript.ts";
 import { readQuickJs } from "../../src/actors/wasm/quickjs/interpreter.ts";
 import type { LoadedModule } from "../../src/actors/wasm/loaded-module.ts";
 import { decodeDelta } from "../../src/actors/wasm/memory-delta.ts";
+import { withStrictGrowth } from "../../src/actors/wasm/rewrite/memory-limit.ts";
 import { BUNDLED, ROOT, committedModules } from "./modules.ts";
 
 const NODE = { moduleBytesMax: 4 * 1024 * 1024 };
@@ -72,7 +73,7 @@ function loaded(outcome: DeployOutcome): LoadedModule {
   const { module, guestKind, template, sourceMap } = outcome.code;
   const sha256 = createHash("sha256").update(module.bytes).digest("hex");
   return {
-    module: new WebAssembly.Module(Uint8Array.from(module.bytes)),
+    module: new WebAssembly.Module(withStrictGrowth(module.bytes)),
     guestKind,
     globals: module.info.mutableGlobals.map(({ exportName }) => exportName),
     replayOnly: module.info.replayOnly,

@@ -22,7 +22,7 @@ import { typeScriptFixture } from "../support/typescript-agent.ts";
 import { manifest } from "../support/wire.ts";
 
 const { limits } = loadConfig({});
-const MANIFEST = compileManifest(manifest("script"), limits, 10_000);
+const MANIFEST = compileManifest(manifest("script"), limits, true);
 const ADDRESS = "default/script/one";
 const FUEL = BigInt(MANIFEST.limits.fuelPerMessage);
 

@@ -479,3 +479,16 @@ test("the commands of all pages are those of the command line", async () => {
     expect(inShell(await page.locator(".command code").innerText()), path).not.toBe("");
   }
 });
+
+test("shows an actor near its memory limit, until the limit is raised", async () => {
+  const source = `const kept = []; export const onMessage = () => kept.push(new Uint8Array(12 << 20));`;
+  const limit = (memoryPagesMax: number) =>
+    deploy(callers.admin, "shop/photos", source, { limits: { memoryPagesMax } });
+  await limit(256);
+  await callers.admin.ask("shop/photos/anna", "");
+  const page = await open("attention");
+  const near = card(page, "Actors near their memory limit");
+  await textOf(near).toMatch(/\(1\)[^]*shop\/photos\/anna[^]*has used most of its memory/);
+  await limit(512);
+  await expect.poll(() => near.count(), { timeout: 20_000 }).toBe(0);
+});

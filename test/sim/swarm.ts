@@ -151,6 +151,7 @@ export function drawSwarm(seed: number): Swarm {
       messageBytesMax: 4096,
       effectsBytesMax: 8192,
       fuelPerMessageMax: 1,
+      interpretedFuelMax: 1,
       frameBytesMax,
       bundleBytesMax: 1,
       actorCopyBytesMax: 33_554_432,

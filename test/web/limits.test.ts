@@ -14,7 +14,9 @@ let server: ServerProcess;
 
 beforeAll(async () => {
   writeFileSync(config, "limits: { moduleBytesMax: 1200000, bundleBytesMax: 1000000 }");
-  server = await startServerProcess({ args: ["--config", config] });
+  // Such a small node gives a program no more memory than it needs.
+  const sets = ["limits.liveActorBytesMax=64MiB"];
+  server = await startServerProcess({ args: ["--config", config], sets });
 });
 afterAll(async () => {
   await server.dispose();

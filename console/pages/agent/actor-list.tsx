@@ -35,12 +35,13 @@ const COLUMNS: readonly Column<Json<Actor>>[] = [
   ["Memory", ({ memoryBytes }) => bytesText(memoryBytes || undefined), "number"],
 ];
 
+function troubleOf({ reason, upgradeFailure, nearMemoryLimit }: Json<Actor>): string | undefined {
+  return reason ?? upgradeFailure ?? (nearMemoryLimit ? "has used most of its memory" : undefined);
+}
+
 const TROUBLE_COLUMNS: readonly Column<Json<Actor>>[] = [
   ["Actor", ({ address }) => <Party address={address} />],
-  [
-    "Reason",
-    ({ reason, upgradeFailure }) => <span class="lines">{headline(reason ?? upgradeFailure)}</span>,
-  ],
+  ["Reason", (actor) => <span class="lines">{headline(troubleOf(actor))}</span>],
   ["Mailbox", ({ mailboxMessages }) => wholeNumber(mailboxMessages), "number"],
   [
     "Actions",

@@ -15,8 +15,17 @@ import { dismissRollout, useConcerns } from "./concerns.ts";
 import { DeadLetters } from "./dead-letters.tsx";
 
 export function AttentionPage(): VNode {
-  const { total, deadLetters, quarantined, failedUpgrades, halted, suspended, backup, nodes } =
-    useConcerns();
+  const {
+    total,
+    deadLetters,
+    quarantined,
+    failedUpgrades,
+    nearMemoryLimit,
+    halted,
+    suspended,
+    backup,
+    nodes,
+  } = useConcerns();
   // Without counts, only the lists know.
   const isCounted = useKeyScopes().length === 0;
   const titled = (title: string, count: number): string =>
@@ -35,8 +44,8 @@ export function AttentionPage(): VNode {
             )}
             {isCounted && total + partitionsMissing === 0 && (
               <Empty>
-                Nothing needs attention. Dead letters, quarantined actors, failed upgrades, halted
-                rollouts and a backup that lags would show here.
+                Nothing needs attention. Dead letters, quarantined actors, failed upgrades, actors
+                near their memory limit, halted rollouts and a backup that lags would show here.
               </Empty>
             )}
             {nodes.map((text) => (
@@ -64,6 +73,15 @@ export function AttentionPage(): VNode {
                   try again.
                 </p>
                 <TroubledActors count={failedUpgrades} query={{ upgradeFailed: true }} />
+              </Card>
+            )}
+            {(nearMemoryLimit > 0 || !isCounted) && (
+              <Card key="memory" title={titled("Actors near their memory limit", nearMemoryLimit)}>
+                <p class="quiet">
+                  Their turns fail when the memory is full. Deploy code that keeps less, or raise{" "}
+                  <code>spec.limits.memoryPagesMax</code>.
+                </p>
+                <TroubledActors count={nearMemoryLimit} query={{ nearMemoryLimit: true }} />
               </Card>
             )}
             {halted.map((agent) => (

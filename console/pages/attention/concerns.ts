@@ -31,6 +31,7 @@ export function useConcerns() {
     deadLetters: sum(Object.values(deadLetters), (count) => count),
     quarantined: sum(agents, (agent) => agent.quarantinedActors),
     failedUpgrades: sum(agents, (agent) => agent.failedUpgrades),
+    nearMemoryLimit: sum(agents, (agent) => agent.actorsNearMemoryLimit),
     halted: agents.filter(
       (agent) =>
         agent.rollout === "paused" ||
@@ -46,7 +47,13 @@ export function useConcerns() {
       ].map((text) => `Node ${nodeId}: ${text}`),
     ),
   };
-  const counts = [found.deadLetters, found.quarantined, found.failedUpgrades, found.backup ? 1 : 0];
+  const counts = [
+    found.deadLetters,
+    found.quarantined,
+    found.failedUpgrades,
+    found.nearMemoryLimit,
+    found.backup ? 1 : 0,
+  ];
   const lists = [found.halted, found.suspended, found.nodes];
   return { ...found, total: sum(counts, (count) => count) + sum(lists, ({ length }) => length) };
 }

@@ -295,9 +295,11 @@ type Actor struct {
 	// Time of its newest turn, failed turn or revert. 0 if its node has an earlier release.
 	LastActiveMs int64 `protobuf:"varint,20,opt,name=last_active_ms,json=lastActiveMs,proto3" json:"last_active_ms,omitempty"`
 	// Differs between the actors that have had this address. 0 if the actor is from an earlier release.
-	Incarnation   int64 `protobuf:"varint,21,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Incarnation int64 `protobuf:"varint,21,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	// Whether its last turn left it with 80 % of `limits.memoryPagesMax` or more, or ran out of memory.
+	NearMemoryLimit bool `protobuf:"varint,22,opt,name=near_memory_limit,json=nearMemoryLimit,proto3" json:"near_memory_limit,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Actor) Reset() {
@@ -477,6 +479,13 @@ func (x *Actor) GetIncarnation() int64 {
 	return 0
 }
 
+func (x *Actor) GetNearMemoryLimit() bool {
+	if x != nil {
+		return x.NearMemoryLimit
+	}
+	return false
+}
+
 type ListActorsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Empty lists all.
@@ -493,9 +502,11 @@ type ListActorsRequest struct {
 	// In the order of the addresses. Otherwise the partitions follow each other, which is faster for large pages.
 	Sorted *bool `protobuf:"varint,8,opt,name=sorted,proto3,oneof" json:"sorted,omitempty"`
 	// Sorts by the last activity instead.
-	Order         *ActorOrder `protobuf:"varint,9,opt,name=order,proto3,enum=caxton.v1.ActorOrder,oneof" json:"order,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Order *ActorOrder `protobuf:"varint,9,opt,name=order,proto3,enum=caxton.v1.ActorOrder,oneof" json:"order,omitempty"`
+	// Only actors that are `near_memory_limit`.
+	NearMemoryLimit *bool `protobuf:"varint,10,opt,name=near_memory_limit,json=nearMemoryLimit,proto3,oneof" json:"near_memory_limit,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ListActorsRequest) Reset() {
@@ -589,6 +600,13 @@ func (x *ListActorsRequest) GetOrder() ActorOrder {
 		return *x.Order
 	}
 	return ActorOrder_ACTOR_ORDER_UNSPECIFIED
+}
+
+func (x *ListActorsRequest) GetNearMemoryLimit() bool {
+	if x != nil && x.NearMemoryLimit != nil {
+		return *x.NearMemoryLimit
+	}
+	return false
 }
 
 type ListActorsResponse struct {
@@ -1783,7 +1801,7 @@ var File_caxton_v1_actor_proto protoreflect.FileDescriptor
 
 const file_caxton_v1_actor_proto_rawDesc = "" +
 	"\n" +
-	"\x15caxton/v1/actor.proto\x12\tcaxton.v1\x1a\x1acaxton/v1/past_point.proto\x1a\x1cgoogle/api/annotations.proto\"\xaf\x05\n" +
+	"\x15caxton/v1/actor.proto\x12\tcaxton.v1\x1a\x1acaxton/v1/past_point.proto\x1a\x1cgoogle/api/annotations.proto\"\xdb\x05\n" +
 	"\x05Actor\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12.\n" +
@@ -1809,7 +1827,8 @@ const file_caxton_v1_actor_proto_rawDesc = "" +
 	"\n" +
 	"turn_frame\x18\x13 \x01(\x03R\tturnFrame\x12$\n" +
 	"\x0elast_active_ms\x18\x14 \x01(\x03R\flastActiveMs\x12 \n" +
-	"\vincarnation\x18\x15 \x01(\x03R\vincarnation\"\x89\x03\n" +
+	"\vincarnation\x18\x15 \x01(\x03R\vincarnation\x12*\n" +
+	"\x11near_memory_limit\x18\x16 \x01(\bR\x0fnearMemoryLimit\"\xd0\x03\n" +
 	"\x11ListActorsRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x14\n" +
 	"\x05agent\x18\x02 \x01(\tR\x05agent\x12.\n" +
@@ -1821,11 +1840,14 @@ const file_caxton_v1_actor_proto_rawDesc = "" +
 	"key_prefix\x18\x06 \x01(\tH\x00R\tkeyPrefix\x88\x01\x01\x12*\n" +
 	"\x0eupgrade_failed\x18\a \x01(\bH\x01R\rupgradeFailed\x88\x01\x01\x12\x1b\n" +
 	"\x06sorted\x18\b \x01(\bH\x02R\x06sorted\x88\x01\x01\x120\n" +
-	"\x05order\x18\t \x01(\x0e2\x15.caxton.v1.ActorOrderH\x03R\x05order\x88\x01\x01B\r\n" +
+	"\x05order\x18\t \x01(\x0e2\x15.caxton.v1.ActorOrderH\x03R\x05order\x88\x01\x01\x12/\n" +
+	"\x11near_memory_limit\x18\n" +
+	" \x01(\bH\x04R\x0fnearMemoryLimit\x88\x01\x01B\r\n" +
 	"\v_key_prefixB\x11\n" +
 	"\x0f_upgrade_failedB\t\n" +
 	"\a_sortedB\b\n" +
-	"\x06_order\"f\n" +
+	"\x06_orderB\x14\n" +
+	"\x12_near_memory_limit\"f\n" +
 	"\x12ListActorsResponse\x12(\n" +
 	"\x06actors\x18\x01 \x03(\v2\x10.caxton.v1.ActorR\x06actors\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"+\n" +

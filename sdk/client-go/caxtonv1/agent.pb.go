@@ -2191,8 +2191,10 @@ type AgentActivity struct {
 	Sent map[string]float64 `protobuf:"bytes,13,rep,name=sent,proto3" json:"sent,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
 	// Tells one rollout from the next.
 	RolloutStartedAtMs int64 `protobuf:"varint,14,opt,name=rollout_started_at_ms,json=rolloutStartedAtMs,proto3" json:"rollout_started_at_ms,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Number of actors that are `near_memory_limit`.
+	ActorsNearMemoryLimit int64 `protobuf:"varint,15,opt,name=actors_near_memory_limit,json=actorsNearMemoryLimit,proto3" json:"actors_near_memory_limit,omitempty"`
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
 }
 
 func (x *AgentActivity) Reset() {
@@ -2319,6 +2321,13 @@ func (x *AgentActivity) GetSent() map[string]float64 {
 func (x *AgentActivity) GetRolloutStartedAtMs() int64 {
 	if x != nil {
 		return x.RolloutStartedAtMs
+	}
+	return 0
+}
+
+func (x *AgentActivity) GetActorsNearMemoryLimit() int64 {
+	if x != nil {
+		return x.ActorsNearMemoryLimit
 	}
 	return 0
 }
@@ -3144,7 +3153,7 @@ const file_caxton_v1_agent_proto_rawDesc = "" +
 	"\x12partitions_missing\x18\x04 \x01(\rR\x11partitionsMissing\x1a>\n" +
 	"\x10DeadLettersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xc5\x04\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xfe\x04\n" +
 	"\rAgentActivity\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -3160,7 +3169,8 @@ const file_caxton_v1_agent_proto_rawDesc = "" +
 	"\x0fmessages_failed\x18\v \x01(\x03R\x0emessagesFailed\x12%\n" +
 	"\x0elatency_counts\x18\f \x03(\x01R\rlatencyCounts\x126\n" +
 	"\x04sent\x18\r \x03(\v2\".caxton.v1.AgentActivity.SentEntryR\x04sent\x121\n" +
-	"\x15rollout_started_at_ms\x18\x0e \x01(\x03R\x12rolloutStartedAtMs\x1a7\n" +
+	"\x15rollout_started_at_ms\x18\x0e \x01(\x03R\x12rolloutStartedAtMs\x127\n" +
+	"\x18actors_near_memory_limit\x18\x0f \x01(\x03R\x15actorsNearMemoryLimit\x1a7\n" +
 	"\tSentEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\"C\n" +

@@ -65,7 +65,9 @@ export {
   type AgentLimits,
   type AgentManifest,
   compileManifest,
-  SCRIPT_CALL_DEPTH_MAX,
+  declaredAgent,
+  FUEL_PER_MESSAGE,
+  fuelBoundOf,
 } from "./manifest.ts";
 export {
   compileNamespace,

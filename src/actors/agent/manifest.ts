@@ -104,11 +104,10 @@ const CALL_DEPTH_MAX = 1000;
  */
 export const SCRIPT_CALL_DEPTH_MAX = 10_000;
 
-/**
- * Default limit for the fuel of one message. It is enough for ordinary work in TypeScript, and it ends an endless loop
- * after about a second.
- */
-const FUEL_PER_MESSAGE = 5_000_000_000;
+/** Default limit for the fuel of one turn. It ends an endless loop after about a second. Earlier releases gave it to all agents. */
+export const FUEL_PER_MESSAGE = 5_000_000_000;
+/** The default for durable agents in TypeScript and Python. Parsing a dense web page of 1 MB takes about half of it. */
+const INTERPRETED_FUEL = 100_000_000_000;
 /**
  * Fuel that the TypeScript interpreter uses in a millisecond on a current processor. Compiled loops use up to four
  * times as much.
@@ -142,7 +141,7 @@ const limitsSchema = z
       1,
       16_384,
       256,
-      "Linear memory of one actor, in pages of 64 KiB. If it is not set, Python gets 320, and a large program in TypeScript or Python at least twice what it starts with.",
+      "Linear memory of one actor, in pages of 64 KiB. If it is not set, TypeScript and Python get [4,096 on most nodes](limits.md#default-memory).",
     ),
     tableElementsMax: count(1, 10_000_000, 10_000, "Elements of the module's tables."),
     fuelPerMessage: z
@@ -152,8 +151,9 @@ const limitsSchema = z
       .meta({
         description:
           "Work that one turn may cost, counted in instructions. A handler starts a new turn after each wait. It does not depend on the machine or its load.",
-        defaultText: String(FUEL_PER_MESSAGE),
-        valueText: "integer, 1000 to the node's limits.fuelPerMessageMax",
+        defaultText: `${FUEL_PER_MESSAGE}; ${INTERPRETED_FUEL} for durable agents in TypeScript and Python`,
+        valueText:
+          "integer, 1000 to the node's limits.fuelPerMessageMax or limits.interpretedFuelMax",
       }),
     fuelPerDeployment: count(
       1000,
@@ -321,17 +321,28 @@ export const manifestSchema = z.strictObject({
 
 type NodeBounds = Pick<
   NodeLimits,
-  "messageBytesMax" | "effectsBytesMax" | "manifestBytesMax" | "fuelPerMessageMax"
+  "messageBytesMax" | "effectsBytesMax" | "manifestBytesMax" | FuelBound
 >;
+export type FuelBound = "fuelPerMessageMax" | "interpretedFuelMax";
+
+/** Returns the setting that limits an agent's `fuelPerMessage`. `isScript` is true for TypeScript and Python. */
+export function fuelBoundOf(
+  { durability }: Pick<AgentManifest, "durability">,
+  isScript: boolean,
+): FuelBound {
+  return isScript && durability === "durable" ? "interpretedFuelMax" : "fuelPerMessageMax";
+}
+
+/** Checks a manifest whose language is not known yet. Its limits depend on the language. */
+export function declaredAgent(text: string, node: NodeBounds): Omit<AgentManifest, "limits"> {
+  const fuelPerMessageMax = Math.max(node.fuelPerMessageMax, node.interpretedFuelMax);
+  return compileManifest(text, { ...node, fuelPerMessageMax });
+}
 
 /**
  * Parses a manifest and fills in the defaults. Throws INVALID_MANIFEST with all findings if the manifest is not valid.
  */
-export function compileManifest(
-  text: string,
-  node: NodeBounds,
-  callDepthMax = CALL_DEPTH_MAX,
-): AgentManifest {
+export function compileManifest(text: string, node: NodeBounds, isScript = false): AgentManifest {
   const bytes = Buffer.byteLength(text);
   if (bytes > node.manifestBytesMax) {
     const message = `has ${bytes} bytes; limits.manifestBytesMax is ${node.manifestBytesMax}`;
@@ -340,6 +351,7 @@ export function compileManifest(
   const { metadata, spec } = parseManifest(text, manifestSchema);
   const { fuelPerMessage, turnTimeoutMs, ...limits } = spec.limits;
   const { messageBytesMax, effectsBytesMax } = limits;
+  const fuelBound = fuelBoundOf(spec, isScript);
   const { findings: flagFindings, ...flags } = compileFlags(spec.flags);
   const manifest: AgentManifest = {
     ...metadata,
@@ -347,14 +359,14 @@ export function compileManifest(
     ...flags,
     limits: {
       ...limits,
-      fuelPerMessage: fuelOf(fuelPerMessage, turnTimeoutMs, node.fuelPerMessageMax),
+      fuelPerMessage: fuelOf(fuelPerMessage, turnTimeoutMs, node, fuelBound),
       messageBytesMax: messageBytesMax ?? node.messageBytesMax,
       effectsBytesMax: effectsBytesMax ?? node.effectsBytesMax,
-      callDepthMax: spec.limits.callDepthMax ?? callDepthMax,
+      callDepthMax: spec.limits.callDepthMax ?? (isScript ? SCRIPT_CALL_DEPTH_MAX : CALL_DEPTH_MAX),
     },
   };
   const findings = [
-    ...limitFindings(manifest, node),
+    ...limitFindings(manifest, node, fuelBound),
     ...groupFindings(manifest),
     ...configFindings(manifest),
     ...flagFindings,
@@ -373,19 +385,21 @@ export function compileManifest(
 function fuelOf(
   fuelPerMessage: number | undefined,
   turnTimeoutMs: number | undefined,
-  nodeMax: number,
+  node: NodeBounds,
+  bound: FuelBound,
 ): number {
-  if (turnTimeoutMs === undefined) return fuelPerMessage ?? Math.min(FUEL_PER_MESSAGE, nodeMax);
-  return Math.min(fuelPerMessage ?? nodeMax, turnTimeoutMs * FUEL_PER_MS);
+  const usual = bound === "interpretedFuelMax" ? INTERPRETED_FUEL : FUEL_PER_MESSAGE;
+  if (turnTimeoutMs === undefined) return fuelPerMessage ?? Math.min(usual, node[bound]);
+  return Math.min(fuelPerMessage ?? node[bound], turnTimeoutMs * FUEL_PER_MS);
 }
 
-function limitFindings(manifest: AgentManifest, node: NodeBounds): Finding[] {
+function limitFindings(manifest: AgentManifest, node: NodeBounds, fuelBound: FuelBound): Finding[] {
   const findings: Finding[] = [];
   const { limits, backoff } = manifest;
   const bounds = [
     ["messageBytesMax", "messageBytesMax"],
     ["effectsBytesMax", "effectsBytesMax"],
-    ["fuelPerMessage", "fuelPerMessageMax"],
+    ["fuelPerMessage", fuelBound],
   ] as const;
   for (const [key, bound] of bounds) {
     if (limits[key] > node[bound]) {

@@ -5,12 +5,14 @@ export interface KeptCounts {
   readonly actors: number;
   readonly quarantinedActors: number;
   readonly failedUpgrades: number;
+  /** Nodes of earlier releases don't count these. */
+  readonly actorsNearMemoryLimit?: number;
   readonly memoryBytes: number;
   readonly messagesHandled: number;
   readonly messagesFailed: number;
 }
 
-export interface AgentActivity extends KeptCounts {
+export interface AgentActivity extends Required<KeptCounts> {
   readonly namespace: string;
   readonly name: string;
   readonly version: string;

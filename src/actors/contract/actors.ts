@@ -18,6 +18,7 @@ export interface ActorInfo {
   /** Missing in answers from nodes of earlier releases. */
   readonly isPinned?: boolean;
   readonly upgradeFailure?: string | undefined;
+  readonly isNearMemoryLimit?: boolean | undefined;
   /** Set if the actor has to be upgraded, but has work in progress. */
   readonly upgradeWaitsFor?: "open-handler" | "timers" | undefined;
   /** Log frame of the newest turn, or 0 if the actor's snapshot includes that turn. Nodes of earlier releases omit it. */
@@ -87,6 +88,7 @@ export function deadLetterSeqOf(id: string): number {
 export interface ActorFilter extends AgentFilter {
   readonly status?: ActorStatus;
   readonly hasFailedUpgrade?: boolean;
+  readonly isNearMemoryLimit?: boolean;
   /** Prefix of the actor keys. Requires `namespace` and `agent`. */
   readonly keyPrefix?: string;
   /** Sorts all actors by address. Otherwise they are listed partition by partition, which is faster for large pages. */

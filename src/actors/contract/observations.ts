@@ -1,5 +1,5 @@
 /** Observed resource usage, from which `caxton advise` recommends limits. */
-import type { AgentManifest } from "../agent/manifest.ts";
+import type { AgentManifest, FuelBound } from "../agent/manifest.ts";
 
 /** Numbers of turns that have failed at `fuelPerMessage`, `memoryPagesMax` and `stateBytesMax`. */
 export interface LimitFailures {
@@ -26,6 +26,8 @@ export interface Peaks {
 /** An agent's usage over all partitions. */
 export interface ObservedAgent {
   readonly manifest: AgentManifest;
+  /** The setting that limits its `fuelPerMessage`. */
+  readonly fuelBound: FuelBound;
   /** Undefined before the first turn. */
   readonly peaks: Peaks | undefined;
   /** Current usage. `memoryBytes` is the total of all live actors. */

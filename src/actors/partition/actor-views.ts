@@ -31,8 +31,9 @@ export interface ActorsQuery extends AddressFilter {
   readonly kind: "actors";
   readonly partition: number;
   readonly status: ActorStatus | undefined;
-  /** Nodes of earlier versions ignore this. */
+  /** Nodes of earlier versions ignore these two. */
   readonly hasFailedUpgrade?: boolean | undefined;
+  readonly isNearMemoryLimit?: boolean | undefined;
   /** From cluster version 9 on. `after` is then a key of `activityKeyOf`. */
   readonly order?: ActivityOrder | undefined;
   readonly after: string;
@@ -73,6 +74,7 @@ export function actorInfo(
     isPinned: actor.pin !== undefined,
     upgradeFailure: actor.failedUpgrade,
     upgradeWaitsFor: upgradeWaitsFor(actor),
+    isNearMemoryLimit: actor.isNearMemoryLimit,
     turnFrame: actor.turns.lastSequence,
     restorableUntilMs: actor.restorePoint?.untilMs,
     pendingRestore: pendingRestore(actor),
@@ -165,9 +167,18 @@ export function wantedCohorts(
   return new Set(standIns.map(({ cohort }) => cohort.id));
 }
 
-export function matches({ status, hasFailedUpgrade }: ActorsQuery, actor: Actor): boolean {
+export function matches(query: ActorsQuery, actor: Actor): boolean {
+  const { status, hasFailedUpgrade, isNearMemoryLimit } = query;
+  if (isNearMemoryLimit === true && !actor.isNearMemoryLimit) return false;
   if (hasFailedUpgrade === true && actor.failedUpgrade === undefined) return false;
   return status === undefined || statusOf(actor) === status;
+}
+
+/** Returns a small set with all awake actors that match, if the agent keeps one for this query. */
+function subsetFor(share: AgentShare, query: ActorsQuery): ReadonlySet<Actor> | undefined {
+  if (query.hasFailedUpgrade === true) return share.failedUpgrades;
+  if (query.isNearMemoryLimit === true) return share.nearMemoryLimit;
+  return query.status === "quarantined" ? share.quarantined : undefined;
 }
 
 interface Candidates {
@@ -185,10 +196,10 @@ function* candidates(
   max: number,
 ): BlobReading<Candidates> {
   const sleeping = yield* sleepingCandidates(state, share, query, from, max);
-  const { prefix, status, hasFailedUpgrade = false } = query;
-  const few = hasFailedUpgrade ? share.failedUpgrades : share.quarantined;
+  const { prefix } = query;
+  const few = subsetFor(share, query);
   const actors =
-    hasFailedUpgrade || status === "quarantined"
+    few !== undefined
       ? [...few].filter(({ address }) => address >= from).sort(byAddress)
       : share.index.from(from);
   const awake: string[] = [];
@@ -211,7 +222,7 @@ function* sleepingCandidates(
   max: number,
 ): BlobReading<Candidates> {
   if (wantedCohorts(state, share, query).size === 0) return { addresses: [], next: undefined };
-  const isFiltered = query.status !== undefined || query.hasFailedUpgrade === true;
+  const isFiltered = query.status !== undefined || subsetFor(share, query) !== undefined;
   const keysMax = isFiltered ? FILTERED_KEYS : 2 * max;
   const { sleepers, next } = yield* listSleepers(state, share, {
     from,

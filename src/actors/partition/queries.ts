@@ -125,7 +125,12 @@ function activityOf({ state }: PartitionProcessor): PartitionActivity {
       name: share.name,
       actors: share.actorCount,
       quarantinedActors: share.quarantined.size,
-      failedUpgrades: share.failedUpgrades.size + sleepingFailures(state, share),
+      failedUpgrades:
+        share.failedUpgrades.size +
+        countSleepers(state, share, TRAIT.failedUpgrade, hasFailedUpgrade),
+      actorsNearMemoryLimit:
+        [...share.nearMemoryLimit].filter(isNearMemoryLimit).length +
+        countSleepers(state, share, TRAIT.nearMemoryLimit, isNearMemoryLimit),
       memoryBytes: share.memoryBytes,
       messagesHandled: share.messagesHandled,
       messagesFailed: share.messagesFailed,
@@ -138,10 +143,18 @@ function activityOf({ state }: PartitionProcessor): PartitionActivity {
   };
 }
 
-function sleepingFailures(state: PartitionState, share: AgentShare): number {
-  if (share.sleepers?.has(TRAIT.failedUpgrade) !== true) return 0;
-  const failed = standInsOf(state, share).filter(({ actor }) => actor.failedUpgrade !== undefined);
-  return sum(failed.map(({ actors }) => actors));
+const hasFailedUpgrade = (actor: Actor): boolean => actor.failedUpgrade !== undefined;
+const isNearMemoryLimit = (actor: Actor): boolean => actor.isNearMemoryLimit;
+
+/** Counts the sleepers that fell asleep with the trait, and still have it after the deployments that they have missed. */
+function countSleepers(
+  state: PartitionState,
+  share: AgentShare,
+  trait: number,
+  holds: (actor: Actor) => boolean,
+): number {
+  if (share.sleepers?.has(trait) !== true) return 0;
+  return sum(standInsOf(state, share).map(({ actor, actors }) => (holds(actor) ? actors : 0)));
 }
 
 function agentShares(

@@ -3,9 +3,9 @@ import { CaxtonError, ensureError, ERRORS } from "../../base/errors.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
 import { HostFailure } from "../partition/turns/host-failures.ts";
-import type { TurnFailure } from "../partition/turns/turn-batch.ts";
+import type { TurnLimit, TurnFailure, TurnIncident } from "../partition/turns/turn-batch.ts";
 import { WasmInstance } from "./instance.ts";
-import type { GuestMemory } from "./host/turn-context.ts";
+import { type GuestMemory, HostTrap, LimitTrap, type TurnContext } from "./host/turn-context.ts";
 import { GROWTH_REFUSED_DEPTH } from "./rewrite/appended-functions.ts";
 
 /** Error codes that mean a failure of the node or its storage. Every other code means that the host has rejected something that a guest did. */
@@ -63,6 +63,22 @@ export function explainFailure(
   if (isStackOverflow(error)) return tooDeep(limits.callDepthMax);
   if (isTooLongText(error)) return { code: "HOST_CALL_INVALID", reason: error.message };
   return { code: "AGENT_TRAPPED", reason: error.message + lastWords };
+}
+
+const LIMITS_OF_CODES: Partial<Record<ErrorCode, TurnLimit>> = {
+  FUEL_EXHAUSTED: "fuelPerMessage",
+  CALL_DEPTH_EXCEEDED: "callDepthMax",
+};
+
+/** Returns the incident of a turn that `thrown` has ended. An exception of the program has its own stack trace, and is none. */
+export function incidentOf(
+  turn: TurnContext,
+  thrown: unknown,
+  { code }: TurnFailure,
+): TurnIncident | undefined {
+  const limit = thrown instanceof LimitTrap ? thrown.limit : LIMITS_OF_CODES[code];
+  const isInvalidCall = thrown instanceof HostTrap && !code.startsWith("AGENT_");
+  return limit !== undefined || isInvalidCall ? turn.incident(limit) : turn.refusedGrowth;
 }
 
 /**

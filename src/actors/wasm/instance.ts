@@ -101,6 +101,10 @@ export class WasmInstance implements LiveMemory, GuestMemory {
     return this.isShared ? this.usedBytes : this.memoryBytes;
   }
 
+  get hasGrown(): boolean {
+    return this.memoryBytes > (this.loaded.template?.memoryBytes ?? 0);
+  }
+
   get isShared(): boolean {
     return this.sharedPages !== undefined;
   }

@@ -40,7 +40,8 @@ import { ActorUpgrades } from "./upgrade/actor-upgrades.ts";
 import { mapTrace } from "./guest-adapters.ts";
 import { envelopeFlags } from "../message/envelope.ts";
 import { digestInFrame2 } from "../message/older-effects.ts";
-import { explainFailure, isFinal } from "./explain-failure.ts";
+import { ExceededLimits } from "./exceeded-limits.ts";
+import { explainFailure, incidentOf, isFinal } from "./explain-failure.ts";
 import { HostTrap, TurnContext } from "./host/turn-context.ts";
 import type { WasmInstance } from "./instance.ts";
 import type { LoadedModule } from "./loaded-module.ts";
@@ -51,8 +52,10 @@ import { Upgrader } from "./upgrade/upgrader.ts";
 import { LiveInstances } from "./live-instances.ts";
 import type { LiveInstanceBounds } from "./live-instances.ts";
 
-/** A long turn in a batch is stopped only if restoring the actor's memory afterwards needs a replay of at most this many turns. */
+/** A long turn in a batch is stopped early only if restoring the actor's memory afterwards needs a replay of at most this many turns. */
 const REPLAYED_TURNS_MAX = 100;
+/** Otherwise it is stopped after this much fuel, which lasts about a second. */
+const BATCH_FUEL_MAX = 100 * LONG_TURN_FUEL;
 
 /**
  * Restoring memory after a stopped or failed turn in a batch would replay the actor's long turns on the worker's thread. So this many turns after a long
@@ -95,6 +98,8 @@ export interface ExecutorOptions {
   readonly askChainMax: number;
   readonly eventKey: string;
   readonly liveInstances: LiveInstanceBounds;
+  /** The node's setting, which also bounds the share of `fuelPerMessage` in the fuel of upgrades. */
+  readonly fuelPerMessageMax?: number;
   /** Runs long turns. If undefined, these turns run in batches like all others. */
   readonly longTurnThread?: LongTurnThread;
   /** If undefined, each instance gets a copy of its template. */
@@ -111,6 +116,7 @@ export class WasmExecutor implements TurnExecutor {
   readonly memories: ActorMemories;
   private readonly replays = new Map<Actor, Replay>();
   private readonly liveInstances: LiveInstances;
+  private readonly exceeded = new ExceededLimits((revision) => this.memories.moduleOf(revision));
   readonly upgrader: Upgrader;
   readonly upgrades: ActorUpgrades;
   private readonly longTurnThread: LongTurnThread | undefined;
@@ -135,6 +141,7 @@ export class WasmExecutor implements TurnExecutor {
       module: (revision) => host.module(revision),
     });
     this.upgrader = new Upgrader(this.turn, {
+      fuelMax: options.fuelPerMessageMax ?? Infinity,
       revision: (id) => host.revision(id),
       instantiate: (revision, pages) => this.memories.instantiate(revision, pages),
       workbench: (revision, pages) => this.memories.workbench(revision, pages),
@@ -158,16 +165,18 @@ export class WasmExecutor implements TurnExecutor {
     return this.host.missingCode?.(revision);
   }
 
-  run(batch: TurnBatch): void {
+  /** The thread for long turns leaves it to the worker to explain exceeded limits, because it has no source maps. */
+  run(batch: TurnBatch, explains = true): void {
     invariant(batch === this.batch, "an executor runs its own batch");
     this.turn.replayState = undefined;
     this.runTurns(batch);
     this.mapTraces(batch);
+    if (explains) this.exceeded.explain(batch);
   }
 
   /** Runs a batch of one turn outside any partition. If the host fails, throws a HostFailure, because there is no partition to retry the turn later. */
-  runAlone(batch: TurnBatch): void {
-    this.run(batch);
+  runAlone(batch: TurnBatch, explains = true): void {
+    this.run(batch, explains);
     if (batch.postponed.has(0)) throw new HostFailure(batch.postponed.get(0));
   }
 
@@ -230,16 +239,13 @@ export class WasmExecutor implements TurnExecutor {
 
   /**
    * Returns the fuel for a turn in a batch. A turn that needs more is stopped and starts again on the long-turn thread. A turn gets its full
-   * budget in the batch if it can't run on that thread, or if restoring the actor's memory after the stop would need a long replay.
+   * budget in the batch if it can't run on that thread.
    */
   private batchFuel({ agent, turns }: Actor, { manifest, replayOnly }: AgentRevision): number {
     const { fuelPerMessage } = manifest.limits;
-    const mayStartAgain =
-      this.longTurnThread !== undefined &&
-      !replayOnly &&
-      !agent.isEphemeral &&
-      turns.length <= REPLAYED_TURNS_MAX;
-    return mayStartAgain ? Math.min(fuelPerMessage, LONG_TURN_FUEL) : fuelPerMessage;
+    if (this.longTurnThread === undefined || replayOnly || agent.isEphemeral) return fuelPerMessage;
+    const most = turns.length <= REPLAYED_TURNS_MAX ? LONG_TURN_FUEL : BATCH_FUEL_MAX;
+    return Math.min(fuelPerMessage, most);
   }
 
   private runTurn(batch: TurnBatch, i: number, actor: Actor, revision: AgentRevision): void {
@@ -270,6 +276,7 @@ export class WasmExecutor implements TurnExecutor {
       counter.freeBytes -= TURN_OVERHEAD_BYTES + batch.ring.cursor - ringFrom;
       batch.status[i] = open ? TURN_LEFT_OPEN : TURN_DONE;
       if (open || turn.isDestroying) actor.stoppedInBatch = batch.number;
+      if (turn.refusedGrowth !== undefined) batch.incidents.set(i, turn.refusedGrowth);
     } catch (thrown) {
       const failure = orHostFailure(() => this.explain(actor, thrown));
       if (failure instanceof HostFailure) {
@@ -282,7 +289,11 @@ export class WasmExecutor implements TurnExecutor {
       if (failure.code === "FUEL_EXHAUSTED" && fuel < revision.manifest.limits.fuelPerMessage) {
         batch.logs.length = logLines;
         batch.stopLong(i);
-      } else batch.fail(i, failure);
+      } else {
+        batch.fail(i, failure);
+        const incident = hasBegun && incidentOf(turn, thrown, failure);
+        if (incident) batch.incidents.set(i, incident);
+      }
     }
     const left = (actor.live as WasmInstance | undefined)?.fuelLeft() ?? fuel;
     batch.fuel[i] = fuel - Math.max(0, left);

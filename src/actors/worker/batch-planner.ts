@@ -5,7 +5,7 @@ import type { TurnBatch } from "../partition/turns/turn-batch.ts";
 import type { HostedPartition } from "./hosted-partition.ts";
 
 /** The turns of one partition have the indexes [from, to) in the batch. */
-type Planned = [processor: PartitionProcessor, from: number, to: number];
+export type Planned = [processor: PartitionProcessor, from: number, to: number];
 
 export class BatchPlanner {
   private readonly shares: FairShares;

@@ -29,7 +29,7 @@ import { httpEnded, httpRequested, type Post, ShardOutput } from "./shard-output
 import { Replayer, type ReplayPorts } from "./replayer.ts";
 import { Recoveries } from "./recoveries.ts";
 import { RefusalCounts } from "./refusal-counts.ts";
-import { BatchPlanner } from "./batch-planner.ts";
+import { BatchPlanner, type Planned } from "./batch-planner.ts";
 import { WorkerQuotas } from "./quotas/worker-quotas.ts";
 import { httpOf, offerStreamed, offerSubmitted } from "./offer-messages.ts";
 import { Relays } from "./relays.ts";
@@ -111,7 +111,7 @@ export class Shard {
     this.output = new ShardOutput(ports.post, start.limits.agentLogRateBytesMax);
     this.relays = new Relays(this.partitions, this.output);
     const { effectsBytesMax, frameBytesMax } = start.limits;
-    this.shares = new FairShares(frameBytesMax);
+    this.shares = new FairShares(frameBytesMax, ports.clock);
     const { partitions, output, relays, shares } = this;
     const partitionCount = start.partitions;
     this.groups = new FrameGroups({ partitions, output, relays, shares, partitionCount });
@@ -417,6 +417,7 @@ export class Shard {
       stream.step();
     }
     this.quotas.advance();
+    this.shares.noteOverruns();
     this.runBatch();
     this.steps.begin();
     this.replayer.step();
@@ -455,15 +456,32 @@ export class Shard {
     this.moment = undefined;
     this.output.slowTurns(batch, this.start.slowTurnMs);
     for (const [processor, from, to] of settled) processor.turns.settle(batch, from, to);
+    this.checkpointLongTurns(settled);
     this.traces?.record(batch, settled);
     this.output.logs(batch, this.ports.clock.monotonicMs());
+  }
+
+  /** A replay runs on this thread. So a checkpoint follows each turn that is longer than the node allows here. */
+  private checkpointLongTurns(settled: readonly Planned[]): void {
+    const { fuelPerMessageMax } = this.start.limits;
+    for (const [{ id }, from, to] of settled) {
+      for (let i = from; i < to; i++) {
+        const result = this.batch.long[i]?.result;
+        if (result && !result.failure && result.fuel > fuelPerMessageMax)
+          this.partition(id).checkpointer.request();
+      }
+    }
   }
 
   private scheduleTick(): void {
     // Scans that pause while memory is scarce continue when that ends.
     const scarceMs =
       this.scarceUntilMs > 0 ? this.scarceUntilMs - this.ports.clock.monotonicMs() : 0;
-    let afterMs = Math.min(this.quotas.wakeInMs, scarceMs > 0 ? scarceMs : Infinity);
+    let afterMs = Math.min(
+      this.quotas.wakeInMs,
+      this.shares.overrunInMs,
+      scarceMs > 0 ? scarceMs : Infinity,
+    );
     for (const hosted of this.partitions.values()) {
       const { processor, checkpointer, intake, stream, upkeep, phase } = hosted;
       if (phase !== "open") continue;

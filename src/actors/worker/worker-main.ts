@@ -27,6 +27,7 @@ const shard = new Shard(start, {
   createExecutor: (batch, source) =>
     new WasmExecutor(batch, systemClock, source, {
       ...common,
+      fuelPerMessageMax: start.limits.fuelPerMessageMax,
       scheduler: systemScheduler,
       templates: start.sharing && new SharedTemplates(start.sharing, start.worker),
       longTurnThread: new LongTurnThread(common),

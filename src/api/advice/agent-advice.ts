@@ -19,7 +19,7 @@ export interface AgentFacts extends ObservedAgent {
   readonly storedBytes: number;
   /** Messages of clients, added up over the nodes. */
   readonly messages: Pick<AgentMessages, "refused" | "perSecondPeak">;
-  /** The lowest limits.fuelPerMessageMax of the nodes. */
+  /** The lowest value of the setting `fuelBound` among the nodes. */
   readonly fuelPerMessageMax: number;
   readonly nowMs: number;
 }

@@ -1,5 +1,5 @@
 /** The permission and the resource of each method of the API. A method without a rule does not compile. */
-import { compileManifest, compileNamespace } from "../../actors/agent/index.ts";
+import { declaredAgent, compileNamespace } from "../../actors/agent/index.ts";
 import type { Permission } from "../../base/access/permissions.ts";
 import type { AccessServiceService } from "../../gen/caxton/v1/access.ts";
 import type { ActorServiceService } from "../../gen/caxton/v1/actor.ts";
@@ -57,7 +57,7 @@ const actor = ({ address }: { address: string }): Resource => actorAt(address);
 const selected = ({ namespace, agent: name }: { namespace: string; agent?: string }): Resource =>
   namespace === "" ? SERVER : { namespace, agent: name === "" ? undefined : name };
 const declared = async ({ manifest }: { manifest: string }, { config }: ApiContext) =>
-  agent(compileManifest(manifest, config.current.limits));
+  agent(declaredAgent(manifest, config.current.limits));
 const named = ({ name }: { name: string }): string => name;
 
 const agentAnswer = { filter: visible.agentAnswer };

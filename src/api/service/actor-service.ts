@@ -87,6 +87,7 @@ function actorFilter(request: ListActorsRequest) {
   const {
     keyPrefix = "",
     upgradeFailed = false,
+    nearMemoryLimit = false,
     sorted = false,
     order = ActorOrder.UNSPECIFIED,
   } = request;
@@ -98,6 +99,7 @@ function actorFilter(request: ListActorsRequest) {
   return {
     keyPrefix,
     hasFailedUpgrade: upgradeFailed,
+    isNearMemoryLimit: nearMemoryLimit,
     isSorted: sorted,
     order: ORDERS[order],
     ...agentFilter(request),

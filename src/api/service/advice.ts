@@ -29,14 +29,15 @@ export async function getAdvice(
   ]);
   const nowMs = Date.now();
   const statuses = parts.flatMap((part) => ("answer" in part ? [part.answer] : []));
-  const fuelPerMessageMax = minOf(
-    statuses.map(({ limits }) => limits["fuelPerMessageMax"]!),
-    config.current.limits.fuelPerMessageMax,
-  );
   const agents = observed.map((each) => {
     const name = `${each.manifest.namespace}/${each.manifest.name}`;
     const { storedBytes = 0 } = use.get(name) ?? {};
     const sent = messages.get(name) ?? NO_MESSAGES;
+    // Nodes of earlier releases have one setting for all agents.
+    const bounds = statuses.map(
+      ({ limits }) => limits[each.fuelBound] ?? limits["fuelPerMessageMax"]!,
+    );
+    const fuelPerMessageMax = minOf(bounds, config.current.limits[each.fuelBound]);
     return adviseAgent({ ...each, storedBytes, messages: sent, fuelPerMessageMax, nowMs });
   });
   const nodes = statuses.flatMap(factsOf);

@@ -176,6 +176,7 @@ export function encodeActor(actor: ActorInfo): Actor {
     ...actor,
     ...versions,
     upgradeWaitsFor: actor.upgradeWaitsFor ?? "",
+    nearMemoryLimit: actor.isNearMemoryLimit === true,
     turnFrame: actor.turnFrame ?? 0,
     incarnation: actor.incarnation ?? 0,
     lastActiveMs: actor.lastActiveMs ?? 0,

@@ -1,5 +1,5 @@
 /** The methods of HistoryService that try new code on the history of actors, or export it as a test. */
-import { type AgentManifest, compileManifest, REHEARSAL_LIMITS } from "../../actors/agent/index.ts";
+import { type AgentManifest, declaredAgent, REHEARSAL_LIMITS } from "../../actors/agent/index.ts";
 import { escapeAddress } from "../../actors/message/index.ts";
 import type { RehearsalRequest } from "../../actors/contract/index.ts";
 import type { Finding } from "../../base/errors.ts";
@@ -20,7 +20,7 @@ export function rehearsalMethods(
       const { manifest, resetMemory } = request;
       const { limits } = api.config.current;
       const source = checkedSource(request, limits);
-      const agent = compileManifest(manifest, limits);
+      const agent = declaredAgent(manifest, limits);
       const deployment = { manifest, source, resetMemory };
       const scope = scopeOf(request, agent);
       // Begins only here, so that a bad request is refused before its stream opens.
@@ -54,7 +54,7 @@ function checkedAddress(address: string): string {
 
 function scopeOf(
   request: RehearseAgentRequest,
-  { namespace, name, upgrade }: AgentManifest,
+  { namespace, name, upgrade }: Omit<AgentManifest, "limits">,
 ): RehearsalRequest["scope"] {
   const { since, to } = request;
   if (request.address !== "") {

@@ -103,6 +103,15 @@ function isHostName(text: string): boolean {
   return name === "*" || URL.parse(`http://${name}`)?.hostname === name.toLowerCase();
 }
 
+export const FUEL_BOUNDS = {
+  fuelPerMessageMax: 20_000_000_000,
+  interpretedFuelMax: 200_000_000_000,
+};
+
+function fuelBound(defaultText: string, description: string): z.ZodOptional<z.ZodInt> {
+  return z.int().min(1000).max(1_000_000_000_000).optional().meta({ description, defaultText });
+}
+
 const limitsSchema = z
   .strictObject({
     memoryBytesMax: z
@@ -134,11 +143,13 @@ const limitsSchema = z
       }),
     messageBytesMax: count(1, MIB, 256 * KIB, "Size of a message's content.", RELOADABLE),
     effectsBytesMax: count(1, EFFECTS_BYTES_MAX, 512 * KIB, "Size of the effects of one turn."),
-    fuelPerMessageMax: count(
-      1000,
-      1_000_000_000_000,
-      20_000_000_000,
-      "Highest fuelPerMessage that a manifest may set. The default lasts for some seconds. Most long turns move to a second thread of their worker, where only other long turns wait for them.",
+    fuelPerMessageMax: fuelBound(
+      String(FUEL_BOUNDS.fuelPerMessageMax),
+      "Highest fuelPerMessage that a compiled or ephemeral agent may set. The default lasts for some seconds. Some turns of such agents delay all other actors of their worker.",
+    ),
+    interpretedFuelMax: fuelBound(
+      `limits.fuelPerMessageMax if that is set, otherwise ${FUEL_BOUNDS.interpretedFuelMax}`,
+      "Highest fuelPerMessage that a durable agent in TypeScript or Python may set. Its long turns run on other threads, except in a replay.",
     ),
     frameBytesMax: count(
       64 * KIB,

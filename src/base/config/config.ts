@@ -11,7 +11,7 @@ import { cgroupConflicts, nodeHardLimits } from "./config-cgroup.ts";
 import { clusterConflicts, compileCluster, countPeers } from "./config-cluster.ts";
 import { SECRET_VARIABLE_PREFIX } from "./config-egress.ts";
 import { compileNats, natsConflicts } from "./config-nats.ts";
-import { type Config, configSchema } from "./config-schema.ts";
+import { type Config, configSchema, FUEL_BOUNDS } from "./config-schema.ts";
 import { tlsConflicts } from "./config-tls.ts";
 import { CaxtonError, type Finding, invalidConfig, unreadableFile } from "../errors.ts";
 import { memoryLimits } from "./memory-shares.ts";
@@ -163,6 +163,7 @@ function compileConfig(
   const hard = nodeHardLimits(value.cgroup);
   const cores = Math.min(coresAtStart(), Math.ceil(hard.cores));
   const workers = value.workers.count ?? Math.min(cores, value.partitions.count);
+  const { fuelPerMessageMax, interpretedFuelMax = fuelPerMessageMax } = value.limits;
   const config: Config = {
     ...value,
     node: { id: value.node.id ?? hostNodeId() },
@@ -171,6 +172,8 @@ function compileConfig(
     workers: { ...value.workers, count: workers },
     limits: {
       ...value.limits,
+      fuelPerMessageMax: fuelPerMessageMax ?? FUEL_BOUNDS.fuelPerMessageMax,
+      interpretedFuelMax: interpretedFuelMax ?? FUEL_BOUNDS.interpretedFuelMax,
       ...memoryLimits(value.limits, workers, value.partitions.count, hard.bytes),
     },
     snapshots: { ...value.snapshots, logBytesMax: value.snapshots.logBytesMax ?? logShare(value) },

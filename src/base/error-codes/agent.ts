@@ -126,7 +126,7 @@ export const AGENT_ERRORS = define({
     retryable: false,
     isFinal: true,
     text: "The agent failed on this message.",
-    hint: "Fix the agent and deploy it; its log shows every attempt. If this was a request to a route, send it again. Only for other messages, use 'caxton dead-letter retry'.",
+    hint: "Fix the agent, or raise a limit that the error names, and deploy it; its log shows every attempt. If this was a request to a route, send it again. Only for other messages, use 'caxton dead-letter retry'.",
   },
   AGENT_REFUSED: {
     grpc: "ABORTED",
@@ -190,7 +190,7 @@ export const AGENT_ERRORS = define({
     retryable: false,
     isFinal: true,
     text: "The effects of one turn are larger than limits.effectsBytesMax.",
-    hint: "Do less in one turn or raise the limit in its manifest.",
+    hint: "Do less in one turn, or raise the limit as the error says.",
   },
   TURN_LIMIT_EXCEEDED: {
     grpc: "ABORTED",

@@ -17,8 +17,8 @@ import {
 } from "../languages/python-library.ts";
 import { compileTypeScript } from "../languages/typescript.ts";
 import { readQuickJs, type RewrittenModule } from "../../actors/wasm/index.ts";
+import { chooseLimits, defaultPagesOf, type LimitChoice } from "./chosen-limits.ts";
 import { type AgentProgram, type DeployedCode, deployPipeline } from "./pipeline.ts";
-import type { MemoryChoice } from "./program-trial.ts";
 import { keepInterpreter } from "./static-stage.ts";
 
 export interface BuildRequest {
@@ -27,10 +27,8 @@ export interface BuildRequest {
   readonly limits: NodeLimits;
   /** The version that the agent runs now. A build of the same version ends early. */
   readonly deployedVersion: string | undefined;
-  /** True if the manifest sets no memory limit, so that the node chooses one. */
-  readonly choosesMemory?: boolean;
-  /** The deployed version's source hash ("" if none is stored), set only if its memory limit is the default. The same source keeps that limit if it fits. */
-  readonly sourceWithDefault?: string | undefined;
+  /** Undefined if the manifest's limits are final. */
+  readonly choice?: LimitChoice;
   /** Whether to return `BuiltCode.bundles`. True if the agent has revisions that an earlier release built. */
   readonly wantsBundles?: boolean;
   /** Keeps the bundler's function names instead of the author's. True until all nodes can check, in an upgrade, whether actors have stored such a name. */
@@ -69,7 +67,7 @@ export type BuildOutcome =
       readonly kind: "built";
       readonly built: BuiltCode;
       readonly stages: readonly DeployStage[];
-      /** The manifest of the request, with the memory limit that the node has chosen. */
+      /** The manifest of the request, with the limits that the node has chosen. */
       readonly manifest: AgentManifest;
     }
   | {
@@ -88,17 +86,19 @@ export async function build(request: BuildRequest): Promise<BuildOutcome> {
     return { kind: "refused", code: "COMPILE_FAILED", findings: compiled.findings };
   }
   const { original, module, program, bundle, files } = compiled;
-  if (versionOf(original, manifest) === request.deployedVersion) return { kind: "unchanged" };
+  if (isDeployed(request, original, program !== undefined)) return { kind: "unchanged" };
   const codeSha256 = hash("sha256", bundle ?? contentOf(request.source));
   const hasData = files !== undefined && files.data.size > 0;
   const sourceSha256 = hasData ? hash("sha256", codeSha256 + hashOfFiles(files.data)) : codeSha256;
   const withoutLibrary = files ? hashesWithoutLibrary(request.source, files, codeSha256) : [];
-  const memoryChoice = memoryChoiceOf(request, [sourceSha256, ...withoutLibrary]);
+  const { fuelPerMessage, ...topLevel } = request.choice
+    ? chooseLimits(request.choice, manifest.limits, limits, [sourceSha256, ...withoutLibrary])
+    : { fuelPerMessage: manifest.limits.fuelPerMessage };
   const library = files && new LibraryDraft(files, module, request.library?.earlier);
   const outcome = deployPipeline(
     module,
     manifest.limits,
-    { ...limits, memoryChoice },
+    { ...limits, ...topLevel },
     program && { ...program, library },
   );
   if (!outcome.passed) {
@@ -113,15 +113,17 @@ export async function build(request: BuildRequest): Promise<BuildOutcome> {
   const code = { ...outcome.code, library: library?.finish() };
   const built = { original, code, sourceSha256, bundles, withoutLibrary };
   const { stages, memoryPagesMax } = outcome;
-  const chosen = { ...manifest, limits: { ...manifest.limits, memoryPagesMax } };
+  const chosen = { ...manifest, limits: { ...manifest.limits, memoryPagesMax, fuelPerMessage } };
   return { kind: "built", built, stages, manifest: chosen };
 }
 
-/** If this source is already deployed with the default memory limit, the limit is raised only if needed, because a new limit would make a new version. */
-function memoryChoiceOf(request: BuildRequest, sourceSha256s: readonly string[]): MemoryChoice {
-  if (request.choosesMemory !== true) return "fixed";
-  const { sourceWithDefault } = request;
-  return ["", ...sourceSha256s].some((one) => one === sourceWithDefault) ? "needed" : "ample";
+/** Whether the agent runs this upload already, with the manifest's limits or with the node's usual memory. */
+function isDeployed(request: BuildRequest, original: Uint8Array, isScript: boolean): boolean {
+  const { manifest, limits, choice, deployedVersion } = request;
+  if (versionOf(original, manifest) === deployedVersion) return true;
+  if (!isScript || choice?.choosesMemory !== true) return false;
+  const usual = { ...manifest.limits, memoryPagesMax: defaultPagesOf(choice, limits) };
+  return versionOf(original, { ...manifest, limits: usual }) === deployedVersion;
 }
 
 /**

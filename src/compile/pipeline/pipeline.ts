@@ -142,7 +142,8 @@ export function deployPipeline(
   if (!finish("contract", contract, contractFacts(module.info, guestKind))) {
     return refuse(stages, "INVALID_MODULE", contract);
   }
-  const notes = memoryNotes(agent.memoryPagesMax, memoryPagesMax, seen);
+  const usualPages = Math.max(agent.memoryPagesMax + PYTHON_PAGES_MORE, node.defaultPages ?? 0);
+  const notes = memoryNotes(usualPages, memoryPagesMax, seen);
   finish("resources", notes, resourceFacts(module.info, seen), true);
   const exported = seen.exports ?? program?.exports ?? module.info.exports.map(({ name }) => name);
   return {
@@ -185,9 +186,9 @@ function withPages(
   return { bytes: withMemoryLimit(bytes, before, pagesMax), info: { ...info, memory } };
 }
 
-/** Returns a note for the author if the node has raised the memory limit. */
-function memoryNotes(before: number, pagesMax: number, seen: SandboxObservation): Finding[] {
-  if (pagesMax <= before + PYTHON_PAGES_MORE) return [];
+/** Returns a note for the author if the node has raised the memory limit above its usual one. */
+function memoryNotes(usualPages: number, pagesMax: number, seen: SandboxObservation): Finding[] {
+  if (pagesMax <= usualPages) return [];
   const message = `is ${pagesMax}, because the manifest sets none and the program starts with ${seen.memoryBytes! / PAGE_BYTES} pages`;
   return [{ at: "limits.memoryPagesMax", message }];
 }

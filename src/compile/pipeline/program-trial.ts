@@ -10,12 +10,15 @@ import { PAGE_BYTES } from "../../base/quantities/units.ts";
 
 /**
  * How to treat the memory limit. `fixed`: the author has set it, so a program that needs more is refused. `needed`: raise it if the program needs more.
- * `ample`: also raise it if the top level fits, but leaves little memory for the actor's own data.
+ * `ample`: also raise it to `defaultPages`, and further if the top level leaves little memory for the actor's own data.
  */
 export type MemoryChoice = "fixed" | "needed" | "ample";
 
 export interface TopLevelLimits {
   readonly memoryChoice?: MemoryChoice | undefined;
+  readonly defaultPages?: number;
+  /** The limit with which this source is deployed. It stays if it is what the program gets without `defaultPages`, as in earlier releases. */
+  readonly deployedPages?: number | undefined;
   readonly buildMemoryBytesMax?: number;
 }
 
@@ -46,6 +49,13 @@ const COPIES = 3;
 const LARGE_BYTES = { quickjs: 1 << 20, python: 1 << 18 };
 
 export function tryProgram(request: SandboxRequest, limits: TopLevelLimits): TopLevelRun {
+  const run = runTopLevel(request, limits);
+  const { memoryChoice, defaultPages = 0, deployedPages } = limits;
+  if (memoryChoice !== "ample" || run.memoryPagesMax === deployedPages) return run;
+  return { ...run, memoryPagesMax: Math.max(run.memoryPagesMax, defaultPages) };
+}
+
+function runTopLevel(request: SandboxRequest, limits: TopLevelLimits): TopLevelRun {
   const { memoryPagesMax } = request;
   const { memoryChoice = "fixed", buildMemoryBytesMax = BUILD_BYTES } = limits;
   const buildPages = Math.floor(buildMemoryBytesMax / COPIES / PAGE_BYTES);

@@ -40,7 +40,13 @@ export class ActorAdmin implements ActorOperations {
   }
 
   async list(filter: ActorFilter, page: FilteredPageRequest<ActorInfo>): Promise<Page<ActorInfo>> {
-    const { status, hasFailedUpgrade = false, keyPrefix = "", order } = filter;
+    const {
+      status,
+      hasFailedUpgrade = false,
+      isNearMemoryLimit = false,
+      keyPrefix = "",
+      order,
+    } = filter;
     if (order !== undefined)
       requireFeature(this.clusterVersion(), "sleepers", "Sorting actors by their last activity");
     const { prefix, agent } = addressFilter(filter);
@@ -49,14 +55,17 @@ export class ActorAdmin implements ActorOperations {
       agent,
       status,
       hasFailedUpgrade,
+      isNearMemoryLimit,
       order,
     };
     const read = (partition: number, after: string, max: number): Promise<ActorInfo[]> =>
       this.partitions.query({ kind: "actors", partition, ...wanted, after, max });
-    // Filters the results here too, because nodes of earlier releases ignore `hasFailedUpgrade` in the query.
-    const failed = (actor: ActorInfo): boolean =>
-      actor.upgradeFailure !== undefined && page.shows?.(actor) !== false;
-    const shown = hasFailedUpgrade ? { ...page, shows: failed } : page;
+    // Filters the results here too, because nodes of earlier releases ignore these two filters.
+    const shows = (actor: ActorInfo): boolean =>
+      (!hasFailedUpgrade || actor.upgradeFailure !== undefined) &&
+      (!isNearMemoryLimit || actor.isNearMemoryLimit === true) &&
+      page.shows?.(actor) !== false;
+    const shown = hasFailedUpgrade || isNearMemoryLimit ? { ...page, shows } : page;
     if (order !== undefined)
       return this.partitions.sortedPage(shown, read, activityKeyOf, order === "newest");
     const method = filter.isSorted === true ? "sortedPage" : "page";

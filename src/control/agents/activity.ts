@@ -42,7 +42,7 @@ function activityOf(
   shares: PartitionActivity["agents"],
 ): AgentActivity {
   const sum = (key: keyof KeptCounts): number =>
-    shares.reduce((total, share) => total + share[key], 0);
+    shares.reduce((total, share) => total + (share[key] ?? 0), 0);
   const metrics = new Float64Array(TURN_METRICS_LENGTH);
   for (const { turnMetrics } of shares) turnMetrics?.forEach((n, at) => (metrics[at]! += n));
   return {
@@ -55,6 +55,7 @@ function activityOf(
     actors: sum("actors"),
     quarantinedActors: sum("quarantinedActors"),
     failedUpgrades: sum("failedUpgrades"),
+    actorsNearMemoryLimit: sum("actorsNearMemoryLimit"),
     memoryBytes: sum("memoryBytes"),
     messagesHandled: sum("messagesHandled"),
     messagesFailed: sum("messagesFailed"),

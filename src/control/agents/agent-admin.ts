@@ -119,11 +119,14 @@ export class AgentAdmin implements AgentOperations {
     const shares = (await this.partitions.queryAll("agents")).flat();
     if (namespace !== undefined && name !== undefined) this.registry.get(namespace, name);
     const byAgent = Map.groupBy(shares, (share) => share.name);
-    return this.manifests()
+    return this.registry
+      .all()
       .filter((each) => (namespace ?? each.namespace) === each.namespace)
       .filter((each) => (name ?? each.name) === each.name)
       .sort((a, b) => (fullName(a) < fullName(b) ? -1 : 1))
-      .map((manifest) => observedAgent(manifest, byAgent.get(fullName(manifest)) ?? []));
+      .map((each) =>
+        observedAgent(this.registry.revision(each.revision), byAgent.get(fullName(each)) ?? []),
+      );
   }
 
   private async agentInfo(record: AgentRecord): Promise<AgentInfo> {

@@ -1,16 +1,18 @@
-import type { AgentManifest } from "../../actors/agent/index.ts";
+import { type AgentRevision, fuelBoundOf } from "../../actors/agent/index.ts";
 import type { ObservedAgent, Peaks } from "../../actors/contract/index.ts";
-import type { AgentShareInfo } from "../../actors/partition/index.ts";
+import { type AgentShareInfo, hasPromises } from "../../actors/partition/index.ts";
 
 export function observedAgent(
-  manifest: AgentManifest,
+  revision: AgentRevision,
   shares: readonly AgentShareInfo[],
 ): ObservedAgent {
+  const { manifest } = revision;
   const [first, ...others] = shares.flatMap(({ peaks }) => peaks ?? []);
   const sum = (read: (share: AgentShareInfo) => number): number =>
     shares.reduce((total, share) => total + read(share), 0);
   return {
     manifest,
+    fuelBound: fuelBoundOf(manifest, hasPromises(revision)),
     peaks: first && others.reduce((a, b) => merged(a, b), first),
     actors: sum(({ actors }) => actors),
     memoryBytes: sum(({ memoryBytes }) => memoryBytes),

@@ -19,7 +19,7 @@ import { Solo } from "../solo.ts";
 import { checked, migrationsOf } from "./checked.ts";
 
 const { limits } = loadConfig({});
-const AGENT_LIMITS = compileManifest(manifest("script"), limits, 10_000).limits;
+const AGENT_LIMITS = compileManifest(manifest("script"), limits, true).limits;
 const SPEC = `limits: { fuelPerMessage: ${limits.fuelPerMessageMax} }`;
 const EXPORT_PAGES = 4096;
 

@@ -18,6 +18,7 @@ function adviceFor(peaks: Partial<Peaks>, more: Partial<AgentFacts> = {}) {
     peaks: { ...usual, stateBytes: 0, mailboxMessages: 1, failures: NONE, ...peaks },
     ...{ actors: 300, memoryBytes: 100 * MIB, storedBytes: 20 * MIB, nowMs: DAY_MS },
     messages: { refused: 0, perSecondPeak: 70 },
+    fuelBound: "fuelPerMessageMax",
     fuelPerMessageMax: limits.fuelPerMessageMax,
     ...more,
   });

@@ -204,7 +204,9 @@ class CheckpointReader {
     if (this.version < 12) return actor;
     actor.newestSeq = reader.f64();
     actor.firstPosition = reader.f64();
-    actor.isEnding = reader.u8() === 1;
+    const condition = reader.u8();
+    actor.isEnding = condition === 1;
+    if (condition === 2) actor.nearLimitPages = actor.revision.manifest.limits.memoryPagesMax;
     restorePages(state, actor, readPages(reader));
     return actor;
   }

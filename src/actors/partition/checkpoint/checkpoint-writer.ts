@@ -125,7 +125,7 @@ class CheckpointWriter {
       if (this.has("rollouts")) this.versions(actor, packIndex);
       if (!this.has("sleepers")) return;
       for (const each of [actor.activeMs, actor.newestSeq, actor.firstPosition]) writer.f64(each);
-      writer.u8(Number(actor.isEnding));
+      writer.u8(actor.isEnding ? 1 : actor.isNearMemoryLimit ? 2 : 0);
       writePages(writer, actor.inbox.pages);
     });
     const actorIndex = new Map(actors.map((actor, i) => [actor, i]));

@@ -110,6 +110,7 @@ export function traitsOf(actor: Actor, deployment: number): Traits {
     flagIf(TRAIT.memory, actor.hasMemory) |
     flagIf(TRAIT.values, actor.state.size > 0) |
     flagIf(TRAIT.failedUpgrade, actor.failedUpgrade !== undefined) |
+    flagIf(TRAIT.nearMemoryLimit, actor.isNearMemoryLimit) |
     flagIf(TRAIT.handlers, handlers.size > 0) |
     flagIf(TRAIT.asks, asks.size > 0) |
     flagIf(TRAIT.promises, actor.hasWaitingPromises) |

@@ -5,7 +5,7 @@ import { type ControlFollowUp, emptyFollowUp } from "../control-follow-up.ts";
 import { catchUp } from "../deploy-to-actor.ts";
 import type { Actor, ActorImage } from "../state/actor.ts";
 import type { AgentShare } from "../state/agent-share.ts";
-import { type AgentSleepers, type Cohort, TOTALS } from "../state/agent-sleepers.ts";
+import { type AgentSleepers, type Cohort, TOTALS, TRAIT } from "../state/agent-sleepers.ts";
 import { ITEM_BYTES } from "../state/counters-and-settings.ts";
 import type { ImagePacks, PackSlice } from "../state/image-packs.ts";
 import type { PartitionState } from "../state/partition-state.ts";
@@ -128,12 +128,13 @@ export function isStillListed(
 export function actorOfCohort(
   state: PartitionState,
   share: AgentShare,
-  { revision, pin, point, pointUntilMs }: Cohort,
+  { revision, pin, flags, point, pointUntilMs }: Cohort,
   address: string,
 ): Actor {
   const actor = state.addActor(address, hashAddressText(address), share);
   actor.revision = revision;
   actor.pin = pin;
+  if (flags & TRAIT.nearMemoryLimit) actor.nearLimitPages = revision.manifest.limits.memoryPagesMax;
   actor.restorePoint = point && {
     saved: state.actors.createSaved(actor, point.revision),
     replacedBy: point.replacedBy,

@@ -159,6 +159,8 @@ export interface LiveMemory {
   readonly memoryBytes: number;
   /** Number of bytes that must be copied before a turn can run on another thread. */
   readonly copiedBytes: number;
+  /** Whether it is larger than the agent's initial memory. */
+  readonly hasGrown?: boolean;
 }
 
 /** Empty map that all actors without open handlers share, so that their turns need not read a separate map per actor. Never changed. */
@@ -191,6 +193,7 @@ export class Actor {
   /** Pins the actor to a revision, regardless of what is deployed. Set by an operator, or by a manifest's `spec.upgrade.existingActors`. */
   pin: { readonly revision: AgentRevision; readonly isByManifest: boolean } | undefined = undefined;
   #failedUpgrade: string | undefined = undefined;
+  #nearLimitPages = 0;
   /** The timers that the last upgrade attempt could not carry over to `revision`, and the number of attempts that timers have blocked. */
   blockingTimers:
     | { readonly revision: number; readonly ids: readonly bigint[]; readonly attempts: number }
@@ -326,6 +329,23 @@ export class Actor {
     if (reason === this.#failedUpgrade) return;
     this.#failedUpgrade = reason;
     this.agent.classify(this);
+  }
+
+  /** The memory limit that the newest turn came near, or 0 (see ../turns/memory-headroom.ts). Stored in checkpoints, but not logged. */
+  get nearLimitPages(): number {
+    return this.#nearLimitPages;
+  }
+
+  set nearLimitPages(pages: number) {
+    if (pages === this.#nearLimitPages) return;
+    this.#nearLimitPages = pages;
+    this.agent.classify(this);
+  }
+
+  /** False as soon as a version with a higher limit is deployed for the actor. */
+  get isNearMemoryLimit(): boolean {
+    const pages = this.#nearLimitPages;
+    return pages > 0 && pages >= this.target.manifest.limits.memoryPagesMax;
   }
 
   get restartsTotal(): number {
@@ -483,6 +503,7 @@ export class Actor {
     this.image = undefined;
     this.newImage = undefined;
     this.lostAnswerSeq = 0;
+    this.nearLimitPages = 0;
   }
 
   /** Whether the actor handles new messages while a handler is open. */

@@ -95,9 +95,11 @@ export class AgentShare {
   /** Set on the owner while no actor may fall asleep, and no mail may move to pages. */
   keepsAwake = false;
   readonly index = new ActorIndex(this.actors);
-  /** Three subsets of `actors`, which `classify` keeps up to date. */
+  /** Subsets of `actors`, which `classify` keeps up to date. */
   readonly quarantined = new Set<Actor>();
   readonly failedUpgrades = new Set<Actor>();
+  /** Also has those whose limit was raised since their last turn. */
+  readonly nearMemoryLimit = new Set<Actor>();
   readonly restarted = new Set<Actor>();
   /** Total size of the live instances' linear memory. */
   memoryBytes = 0;
@@ -166,7 +168,7 @@ export class AgentShare {
     if (bytes !== 0 && this.actors.has(actor)) this.dataBytes += bytes;
   }
 
-  /** Updates `quarantined`, `failedUpgrades` and `restarted`. Called when an actor is removed, or when a field that decides its membership changes. */
+  /** Updates the subsets of `actors`. Called when an actor is removed, or when a field that decides its membership changes. */
   classify(actor: Actor): void {
     const keep = (part: Set<Actor>, belongs: boolean): void => {
       if (belongs && this.actors.has(actor)) part.add(actor);
@@ -174,6 +176,7 @@ export class AgentShare {
     };
     keep(this.quarantined, actor.phase.kind === "quarantined");
     keep(this.failedUpgrades, actor.failedUpgrade !== undefined);
+    keep(this.nearMemoryLimit, actor.nearLimitPages > 0);
     keep(this.restarted, actor.restartsTotal > 0);
   }
 

@@ -30,6 +30,7 @@ export const TRAIT = {
   mail: 128,
   /** A sender waits for a reply, and was not notified of a suspension. */
   awaited: 256,
+  nearMemoryLimit: 512,
 } as const;
 
 /** The properties of an actor that deployments, and counts of versions, depend on. */

@@ -7,9 +7,11 @@
  *    that has little to do does not wait for the batches of a busy one.
  * 2. Answers are sent only when they are durable, so the backlog for the disk must stay small while several agents have work. When the
  *    unsaved (not yet durable) bytes reach a limit, the agents or namespaces that wrote a large part of them must wait.
- * 3. The thread for long turns goes to the namespace that has used it least.
+ * 3. The thread for long turns goes to the namespace that has used it least. A turn that runs for more than a second **overruns**: it goes on,
+ *    and the next long turn starts on a further thread.
  * 4. A medium turn takes some milliseconds, which would delay other namespaces. So a busy namespace runs its medium turns on a separate thread.
  */
+import type { Clock } from "../../../base/clock.ts";
 import { namespaceOf } from "../../message/address.ts";
 import type { Written } from "../frames/open-frame.ts";
 import { LongTurnForecast } from "./long-turn-forecast.ts";
@@ -36,6 +38,12 @@ const SMALL_PART = 1 / 8;
 const SHARED_UNSAVED_BYTES = 256 * 1024;
 /** An agent or a namespace counts as alone on the worker when no other one has had a turn for this many durable frames. */
 const ALONE_FRAMES = 500;
+
+/** Time after which a long turn overruns. */
+const OVERRUN_MS = 1000;
+/** Overruns at a time. An agent or a namespace with its number of them starts no long turn, so that it leaves some for the others. */
+const OVERRUNS_MAX = { agent: 2, namespace: 3, worker: 4 };
+const THREADS = ["long", "medium"] as const;
 
 /** Tracks the lowest used time among the agents or namespaces that compete for a thread. */
 class Lowest {
@@ -67,6 +75,7 @@ class NamespaceAccount {
   usedMs = -Infinity;
   /** Time used on the thread for long turns. */
   longMs = -Infinity;
+  overruns = 0;
   unsavedBytes = 0;
   readonly agents = new Lowest();
   /** Number of the newest batch for which the namespace had ready actors. */
@@ -84,6 +93,13 @@ export interface Account {
   readonly forecast: LongTurnForecast;
   /** Countdown: a medium turn sets it to TINY_TURNS, and each smaller turn subtracts 1. Above 0, the agent is expected to have more medium turns. */
   tinyTurnsLeft: number;
+  overruns: number;
+}
+
+/** A turn on another thread. */
+interface MovedTurn {
+  readonly account: Account;
+  readonly beganMs: number;
 }
 
 export class FairShares {
@@ -93,6 +109,7 @@ export class FairShares {
   private readonly lowestLong = new Lowest();
   private batch = 0;
   private readonly unsavedBytesMax: number;
+  private readonly clock: Pick<Clock, "monotonicMs">;
   private unsavedBytes = 0;
   private savedFrames = 0;
   /** Account of the agent whose turn was charged last. */
@@ -100,13 +117,15 @@ export class FairShares {
   /** Values of `savedFrames` when `last` most recently changed to another agent, and to an agent of another namespace. */
   private sharedAtFrame = -ALONE_FRAMES;
   private mixedAtFrame = -ALONE_FRAMES;
-  /** Account whose long turn runs on the other thread. Until it ends, the agents that compute for a long time must wait. */
-  private long: Account | undefined;
-  /** Account whose medium turn runs on the thread for medium turns. That thread is separate, so medium turns never wait for a long one. */
-  private medium: Account | undefined;
+  /** Until this turn ends or overruns, the agents that compute for a long time must wait. */
+  private long: MovedTurn | undefined;
+  /** The thread for medium turns is separate, so they wait for long ones only at OVERRUNS_MAX. */
+  private medium: MovedTurn | undefined;
+  private overruns = 0;
 
   /** `unsavedBytesMax` is the number of bytes that turns may write before they wait for the disk. */
-  constructor(unsavedBytesMax: number) {
+  constructor(unsavedBytesMax: number, clock: Pick<Clock, "monotonicMs">) {
+    this.clock = clock;
     this.unsavedBytesMax = unsavedBytesMax;
   }
 
@@ -118,7 +137,7 @@ export class FairShares {
     this.namespaces.set(namespaceOf(agent), namespace);
     const usedMs = namespace.agents.startMs;
     const forecast = new LongTurnForecast();
-    account = { namespace, usedMs, unsavedBytes: 0, forecast, tinyTurnsLeft: 0 };
+    account = { namespace, usedMs, unsavedBytes: 0, forecast, tinyTurnsLeft: 0, overruns: 0 };
     this.accounts.set(agent, account);
     return account;
   }
@@ -184,13 +203,39 @@ export class FairShares {
   /** Called when a turn starts on another thread. Returns the function to call with its duration when it has ended. */
   beginLong(account: Account): (turnMs: number) => void {
     const thread = account.forecast.hasLongTurns ? "long" : "medium";
-    this[thread] = account;
+    const turn = (this[thread] = { account, beganMs: this.clock.monotonicMs() });
     return (turnMs) => {
-      this[thread] = undefined;
+      if (this[thread] === turn) this[thread] = undefined;
+      else this.countOverrun(account, -1);
       account.usedMs += turnMs;
       // Long turns are charged to `longMs`, so that they don't reduce the namespace's share of the worker's own thread.
       account.namespace[thread === "long" ? "longMs" : "usedMs"] += turnMs + TURN_OVERHEAD_MS;
     };
+  }
+
+  /** Time until `noteOverruns` has something to do. A turn that was expected to be a medium one may overrun too. */
+  get overrunInMs(): number {
+    return Math.min(this.timeLeftOf(this.long), this.timeLeftOf(this.medium));
+  }
+
+  private timeLeftOf(turn: MovedTurn | undefined): number {
+    if (turn === undefined || this.overruns >= OVERRUNS_MAX.worker) return Infinity;
+    return turn.beganMs + OVERRUN_MS - this.clock.monotonicMs();
+  }
+
+  /** Called before each batch. */
+  noteOverruns(): void {
+    for (const thread of THREADS) {
+      if (this.timeLeftOf(this[thread]) > 0) continue;
+      this.countOverrun(this[thread]!.account, 1);
+      this[thread] = undefined;
+    }
+  }
+
+  private countOverrun(account: Account, sign: 1 | -1): void {
+    this.overruns += sign;
+    account.overruns += sign;
+    account.namespace.overruns += sign;
   }
 
   /** Whether several agents have had turns recently. */
@@ -236,7 +281,11 @@ export class FairShares {
    */
   isWaiting(account: Account): boolean {
     const running = account.forecast.hasLongTurns ? this.long : this.medium;
-    if (running !== undefined && this.computesLong(account)) return true;
+    const isTaken =
+      running !== undefined ||
+      account.overruns >= OVERRUNS_MAX.agent ||
+      account.namespace.overruns >= OVERRUNS_MAX.namespace;
+    if (isTaken && this.computesLong(account)) return true;
     const bytesMax = this.writtenBytesMax;
     if (this.unsavedBytes < bytesMax) return false;
     return (this.isMixed ? account.namespace : account).unsavedBytes >= bytesMax * SMALL_PART;

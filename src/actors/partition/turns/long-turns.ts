@@ -2,7 +2,7 @@
  * Moves the turns of agents that compute for a long time to another thread. A turn can't be paused, so on the worker's own thread, other agents
  * would have to wait until it ends.
  *
- * FairShares decides which agents these are, and lets a worker run one long and one medium turn at a time.
+ * FairShares decides which agents these are, and lets a worker run one long and one medium turn at a time, besides those that overrun.
  * 1. The actor's memory and state do not change while its turn runs. They change when the result is planned in a batch,
  *    where it is treated like a turn that ran in this batch.
  * 2. If the actor has changed meanwhile, for example because its agent was deployed, the result is dropped and the

@@ -10,6 +10,8 @@ import type { ErrorCode } from "../../../base/errors.ts";
 import { TURN_OVERHEAD_BYTES } from "../../../storage/frame-codec.ts";
 import type { VariablesReport } from "../../contract/upgrades.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
+import type { AgentLimits } from "../../agent/manifest.ts";
+import type { StackFrame } from "../../contract/stack-frame.ts";
 import type { Actor, Handler } from "../state/actor.ts";
 import type { PendingMessage } from "../state/pending-message.ts";
 import type { EffectRing } from "../../message/effects.ts";
@@ -51,6 +53,17 @@ export interface TurnFailure {
   readonly isFinal?: boolean;
 }
 
+/** The keys of the limits that a turn can exceed. `askChainMax` is a setting of the node, and the others are in the manifest. */
+export type TurnLimit = keyof AgentLimits | "askChainMax";
+
+/** Says where the host has ended a turn, or has refused it memory. A turn may go on after that refusal. */
+export interface TurnIncident {
+  /** Undefined if the turn has made an invalid host call. */
+  readonly limit: TurnLimit | undefined;
+  /** Empty for compiled agents. */
+  readonly stack: readonly StackFrame[];
+}
+
 export interface LogLine {
   readonly actor: Actor;
   readonly level: number;
@@ -88,6 +101,7 @@ export interface LongTurn {
 export interface LongTurnResult {
   /** Undefined if the turn succeeded. */
   readonly failure: TurnFailure | undefined;
+  readonly incident?: TurnIncident | undefined;
   /** Set if the host has failed. The turn has no result then. */
   readonly hostFailure?: string;
   readonly open: boolean;
@@ -131,6 +145,8 @@ export class TurnBatch {
   readonly fuel = new Float64Array(BATCH_TURNS_MAX);
   /** Failures by the index of the failed turn. */
   readonly failures = new Map<number, TurnFailure>();
+  /** Incidents by the index of their turn. */
+  readonly incidents = new Map<number, TurnIncident>();
   /** Reasons by the index of the postponed turn. */
   readonly postponed = new Map<number, string>();
   readonly logs: LogLine[] = [];
@@ -166,6 +182,7 @@ export class TurnBatch {
     this.ran = 0;
     this.ring.cursor = 0;
     if (this.failures.size > 0) this.failures.clear();
+    if (this.incidents.size > 0) this.incidents.clear();
     if (this.postponed.size > 0) this.postponed.clear();
     this.logs.length = 0;
   }
@@ -205,6 +222,7 @@ export class TurnBatch {
     this.tookMs[i] = result.tookMs;
     this.fuel[i] = result.fuel;
     for (const line of result.logs) this.logs.push({ ...line, actor, turn: i });
+    if (result.incident !== undefined) this.incidents.set(i, result.incident);
     if (result.failure !== undefined) {
       this.sendNoBase[i] = counter.nextSendNo;
       this.fail(i, result.failure);

@@ -30,6 +30,7 @@ import { CreditWaits } from "./credit-waits.ts";
 import { Endings } from "./endings.ts";
 import { HostFailures } from "./host-failures.ts";
 import { LongTurns } from "./long-turns.ts";
+import { checkHeadroom } from "./memory-headroom.ts";
 import type { Mail, SendRouter } from "../mail/mail.ts";
 import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
 import type { PendingMessage } from "../state/pending-message.ts";
@@ -293,6 +294,7 @@ export class Turns {
       const metrics = (agent.metrics ??= new TurnMetrics());
       metrics.count(batch.tookMs[i]!, batch.fuel[i]!);
       countTurn(batch, i, wallMs);
+      checkHeadroom(batch, i);
       const { accepted } = batch.messages[i]!;
       if (status === TURN_FAILED) metrics.countFailure();
       else if (accepted !== undefined) metrics.countLatency(wallMs - accepted.wallMs);

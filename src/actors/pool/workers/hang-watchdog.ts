@@ -20,11 +20,10 @@ export interface WatchedSlot {
 }
 
 const CHECK_MS = 1000;
-/**
- * Maximum CPU time of one step of a worker (see StepReport). This is far more than a turn needs with the maximum fuel
- * (limits.fuelPerMessageMax).
- */
-const STEP_CPU_MS_MAX = 60_000;
+/** CPU time that one step of a worker may take (see StepReport), besides that of its longest turn. */
+const STEP_CPU_MS = 60_000;
+/** Fuel for a millisecond on a slow machine: a fifth of the usual amount. */
+const SLOW_FUEL_PER_MS = 1_000_000;
 const UNANSWERED_MAX = 60;
 
 interface Watched {
@@ -39,8 +38,11 @@ interface Watched {
 export class HangWatchdog {
   private readonly watched: Watched[];
   private readonly log: Logger;
+  private readonly stepCpuMsMax: number;
 
-  constructor(slots: readonly WatchedSlot[], log: Logger) {
+  /** `fuelMax` is the most fuel that a turn may use. A replay runs even the longest turns on the worker's thread. */
+  constructor(slots: readonly WatchedSlot[], fuelMax: number, log: Logger) {
+    this.stepCpuMsMax = STEP_CPU_MS + fuelMax / SLOW_FUEL_PER_MS;
     this.watched = slots.map((slot) => ({
       slot,
       step: 0,
@@ -81,7 +83,7 @@ export class HangWatchdog {
     const cpuMs = (usage.user + usage.system) / 1000;
     each.cpuMs ??= cpuMs;
     const usedMs = cpuMs - each.cpuMs;
-    if (usedMs > STEP_CPU_MS_MAX) this.end(each, `one step took ${usedMs.toFixed(0)} ms`);
+    if (usedMs > this.stepCpuMsMax) this.end(each, `one step took ${usedMs.toFixed(0)} ms`);
   }
 
   private end(each: Watched, reason: string): void {

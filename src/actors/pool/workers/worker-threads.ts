@@ -91,7 +91,9 @@ export class WorkerThreads {
     this.#actorCounts = new SharedArrayBuffer(actorCountsBytes(options.start.partitions));
     this.slots = Array.from({ length: options.workers }, (_, index) => createSlot(index));
     this.#tasks = new Tasks(options.log);
-    this.#watchdog = new HangWatchdog(this.slots, options.log);
+    const { fuelPerMessageMax, interpretedFuelMax } = options.start.limits;
+    const fuelMax = Math.max(fuelPerMessageMax, interpretedFuelMax);
+    this.#watchdog = new HangWatchdog(this.slots, fuelMax, options.log);
   }
 
   start(): void {

@@ -14,7 +14,7 @@ import {
   TAG_REPLY_BY,
 } from "../../message/envelope-codes.ts";
 import { DRAFT_HEADER_BYTES, FIELDS_BYTES_MAX, codeOf } from "../../message/envelope.ts";
-import { trap } from "../host/turn-context.ts";
+import { exceed, trap } from "../host/turn-context.ts";
 import type { TurnContext } from "../host/turn-context.ts";
 import { BODY, BODY_FIELDS, HEADER, OPTIONAL_STRING, OPTIONAL_U64 } from "./world.ts";
 
@@ -151,7 +151,11 @@ export class BodyDraft {
   }
 
   private refuse(bytes: number): never {
-    trap("MESSAGE_TOO_LARGE", `a message of ${bytes} bytes or more passes ${this.bytesMax}`);
+    exceed(
+      "messageBytesMax",
+      "MESSAGE_TOO_LARGE",
+      `a message of ${bytes} bytes or more passes ${this.bytesMax}`,
+    );
   }
 }
 

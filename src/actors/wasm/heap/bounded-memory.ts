@@ -17,8 +17,11 @@ export class BoundedMemory {
   bits: number[] | undefined;
   readonly #view: DataView;
   #workLeft = 0;
+  readonly #workMax: number;
 
-  constructor(bytes: Buffer) {
+  /** `workMax` limits the reads plus decoded bytes of one walk. */
+  constructor(bytes: Buffer, workMax = Math.max(WORK_MIN, WORK_FACTOR * bytes.length)) {
+    this.#workMax = workMax;
     this.bytes = bytes;
     this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     this.beginWalk();
@@ -26,7 +29,7 @@ export class BoundedMemory {
 
   /** Resets the work limit. Call it before a cached memory, such as a template's, is read again for another actor. */
   beginWalk(): void {
-    this.#workLeft = Math.max(WORK_MIN, WORK_FACTOR * this.bytes.length);
+    this.#workLeft = this.#workMax;
   }
 
   /** Checks a range and counts it as read. Call it also for a range whose content comes from a cache. */

@@ -17,7 +17,15 @@ export const TYPE = {
 export const TYPE_FLAG = { inlineValues: 4, managedDict: 16, heap: 512, exception: 1 << 30 };
 export const MEMBER_OF_TYPE = { bytes: 20, type: 4, offset: 8, objectTypes: [6, 16] };
 export const FUNCTION = { name: 20, code: 24, defaults: 28, keywords: 32, closure: 36 };
-export const CODE = { parameters: 28, names: 72, file: 80, qualifiedName: 88 };
+export const CODE = {
+  parameters: 28,
+  firstLine: 44,
+  names: 72,
+  file: 80,
+  qualifiedName: 88,
+  lines: 92,
+  instructions: 124,
+};
 export const BUILT_IN = { method: 8, self: 12 };
 export const EXCEPTION = { arguments: 12, cause: 28 };
 export const GENERATOR = { state: 35, position: 64, words: 68, locals: 76 };
@@ -38,7 +46,7 @@ export const MOMENT = { hasZone: 12 };
 
 /** `_PyRuntime` begins with this text, its version and a table of offsets. */
 const COOKIE = "xdebugpy";
-const OFFSETS = { version: 8, interpreters: 40, modules: 88 };
+const OFFSETS = { version: 8, interpreters: 40, threads: 72, modules: 88, frame: 184 };
 const VERSION = 0x030d;
 /** Size of the stack at the start of the memory. The search for COOKIE skips it, because the stack may contain any bytes. */
 const STACK_BYTES = 1024 * 1024;
@@ -72,12 +80,24 @@ export class PythonValues {
 
   /** Returns `sys.modules`. */
   modules(): number {
+    return this.#follow(OFFSETS.modules);
+  }
+
+  /** Returns the innermost frame of the call stack, or 0. */
+  runningFrame(): number {
+    return this.#follow(OFFSETS.threads, OFFSETS.frame);
+  }
+
+  /** Follows pointers from the interpreter's state. `fields` says where the table has their offsets. */
+  #follow(...fields: number[]): number {
     const memory = this.#memory;
     const runtime = memory.bytes.indexOf(COOKIE, STACK_BYTES);
     if (runtime < 0 || memory.u32(runtime + OFFSETS.version) >>> 16 !== VERSION)
       throw new UnreadableMemory("it is of an unknown interpreter");
-    const interpreter = memory.u32(runtime + memory.u32(runtime + OFFSETS.interpreters));
-    return memory.u32(interpreter + memory.u32(runtime + OFFSETS.modules));
+    let address = runtime;
+    for (const field of [OFFSETS.interpreters, ...fields])
+      address = memory.u32(address + memory.u32(runtime + field));
+    return address;
   }
 
   string(address: number): string {

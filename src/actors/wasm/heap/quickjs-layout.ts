@@ -8,7 +8,7 @@ import { EMPTY_TYPE, plain, type Scalar, type Value } from "./heap.ts";
 /** Addresses of the static variables that point to the JSRuntime and the JSContext. */
 const AT_ENGINE = 1_165_720;
 const AT_CONTEXT = 1_165_724;
-const ENGINE = { atoms: 568, collected: 596 };
+const ENGINE = { atoms: 568, collected: 596, frame: 660 };
 const CONTEXT = { prototypes: 48, global: 256 };
 /** The allocator's header, before each collected block. */
 const BLOCK = { type: -5, typeMask: 0x7f };
@@ -34,6 +34,7 @@ export const PROPERTY_TYPE = { plain: 0, accessor: 1, cell: 2 };
 export const BYTECODE = {
   flags: 8,
   kindShift: 5,
+  code: 12,
   cells: 28,
   cellCount: 42,
   constantCount: 44,
@@ -42,6 +43,8 @@ export const BYTECODE = {
   file: 56,
   line: 60,
   column: 64,
+  positionBytes: 72,
+  positions: 76,
 };
 const CAPTURED = { bytes: 8, name: 4 };
 export const CELL = { value: 12 };
@@ -52,7 +55,7 @@ export const BOUND = { this: 8, count: 16, arguments: 24 };
 export const BUFFER = { bytesMax: 4, data: 12 };
 export const VIEW = { buffer: 12, offset: 16, bytes: 20, followsBuffer: 24 };
 export const PROXY = { isRevoked: 17 };
-export const PROMISE = { isHandled: 20, result: 24 };
+export const PROMISE = { reactions: 4, isHandled: 20, result: 24 };
 const GENERATOR = { locals: 40, position: 52, stackEnd: 64 };
 /** The states of a generator at `yield` and `yield*`. */
 export const AT_YIELD = [1, 2];
@@ -72,6 +75,7 @@ export const CLASS = {
   natives: [12, 15, 16, 53, 54, 56, 57],
   functions: [13, 17, 55, 59],
   bound: 14,
+  nativeClosure: 15,
   regExp: 19,
   buffers: [20, 21],
   firstView: 22,
@@ -86,6 +90,9 @@ export const CLASS = {
   generators: [49, 60],
   proxy: 51,
   promise: 52,
+  resolvesPromise: 53,
+  asyncFunction: 55,
+  resumesCall: 56,
   finalizationRegistry: 63,
   count: 67,
 } as const;
@@ -145,6 +152,11 @@ export class QuickJsValues {
 
   get globalObject(): number {
     return this.#memory.u32(this.#memory.u32(AT_CONTEXT) + CONTEXT.global);
+  }
+
+  /** The innermost frame of the call stack, or 0. */
+  get runningFrame(): number {
+    return this.#memory.u32(this.#memory.u32(AT_ENGINE) + ENGINE.frame);
   }
 
   /** Maps each bytecode that has a live function object to the address of that function's cells (captured variables). Uses the first function found. */

@@ -1,4 +1,5 @@
 /** The port between the host and its guests. Each ABI has an adapter that implements this port. */
+import type { SourceFrame, StackFrame } from "../../contract/stack-frame.ts";
 import type { GuestMemory, TurnContext } from "./turn-context.ts";
 
 /** Fuel for a program's top level, if the top level runs in the turn of an actor's first message. The message gets its own fuel in addition. */
@@ -41,6 +42,8 @@ export interface GuestAdapter {
   exports?(): readonly string[];
   /** Runs the guest's health check and returns the problem it reports. Called at deployment, before any message. */
   complaint?(): string | undefined;
+  /** Returns the program's call stack during a host call or after a trap. Throws UnreadableMemory if the interpreter's memory is damaged. */
+  stack?(): StackFrame[];
 }
 
 export interface AdapterKind {
@@ -50,6 +53,8 @@ export interface AdapterKind {
   readonly ownExports?: readonly string[];
   /** Maps a stack trace to the source files. Returns other texts unchanged. */
   mapTrace?(text: string, sourceMap: string): string;
+  /** Finds the frames of `GuestAdapter.stack` in the source files, and leaves out those of the runtime. */
+  locate?(stack: readonly StackFrame[], sourceMap: string): SourceFrame[];
   /** Creates the adapter of one instance. */
   open(exports: WebAssembly.Exports, memory: GuestMemory): GuestAdapter;
 }

@@ -14,7 +14,7 @@ import {
 import { HostMessages } from "./host-messages.ts";
 import { HostState } from "./host-state.ts";
 import { nearestImport } from "./host-vectors.ts";
-import { HOST_FUEL, trap } from "./turn-context.ts";
+import { HOST_FUEL, exceed, trap } from "./turn-context.ts";
 import type { TurnContext } from "./turn-context.ts";
 import { VARIANT_PREFIX } from "../../agent/flags.ts";
 import { requestReceiverOf } from "../../agent/request-receiver.ts";
@@ -71,7 +71,11 @@ export class HostCalls {
     const length = len >>> 0;
     const { limits } = turn.revision.manifest;
     if (length > limits.messageBytesMax) {
-      trap("MESSAGE_TOO_LARGE", `a timer's ${String(length)} bytes pass the limit`);
+      exceed(
+        "messageBytesMax",
+        "MESSAGE_TOO_LARGE",
+        `a timer's ${String(length)} bytes pass the limit`,
+      );
     }
     this.countTimer(id, true);
     const bytes = EFFECT_TIMER_HEADER_BYTES + length;
@@ -105,7 +109,7 @@ export class HostCalls {
     // The second condition matches the turn after an upgrade. That turn may set all imported timers again, even if the new version has a lower limit.
     if (actor.timersDraft <= ended || (actor.timers.size === 0 && cancelsAll(message))) return;
     const text = `the actor has ${String(timersMax)} timers already`;
-    trap("OVERLOADED", `${text}: clear those that it no longer needs, or raise limits.timersMax`);
+    exceed("timersMax", "OVERLOADED", `${text}: clear those that it no longer needs`);
   }
 
   destroy(): void {

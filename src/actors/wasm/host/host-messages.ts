@@ -42,7 +42,7 @@ import {
 } from "../../message/envelope.ts";
 import { ACTOR_MESSAGE_ID_BYTES, writeMessageId } from "../../message/message-id.ts";
 import { traceparentIn } from "../../partition/turns/message-trace.ts";
-import { trap } from "./turn-context.ts";
+import { exceed, trap } from "./turn-context.ts";
 import type { TurnContext } from "./turn-context.ts";
 import { SOCKET_PREFIX } from "../../message/web-headers.ts";
 import type { RootMessage } from "../../partition/state/actor.ts";
@@ -106,7 +106,7 @@ export class HostMessages {
       actor.asks.size + actor.asksDraft++ >= limits.asksPendingMax
     ) {
       const text = `the actor waits for ${String(limits.asksPendingMax)} replies already`;
-      trap("OVERLOADED", `${text} (limits.asksPendingMax)`);
+      exceed("asksPendingMax", "OVERLOADED", text);
     }
     const number = turn.sendNo;
     const at = this.sendDraft(
@@ -135,7 +135,7 @@ export class HostMessages {
     });
     // Ignores the limit in a replay, because the node's limit may have changed since the turn ran.
     if (turn.replayState === undefined && links > turn.askChainMax) {
-      trap("ASK_CHAIN_TOO_LONG", `${String(links)} asks wait for each other`);
+      exceed("askChainMax", "ASK_CHAIN_TOO_LONG", `${String(links)} asks wait for each other`);
     }
     return extension(TAG_CHAIN, chain);
   }
@@ -234,7 +234,7 @@ export class HostMessages {
     const max = this.turn.revision.manifest.limits.messageBytesMax;
     if (contentBytes > max) {
       // Don't change this text: programs can read it, so the replay of an existing log would then differ from the original turn.
-      trap("MESSAGE_TOO_LARGE", `a message of ${length} bytes passes ${max}`);
+      exceed("messageBytesMax", "MESSAGE_TOO_LARGE", `a message of ${length} bytes passes ${max}`);
     }
     if (length - contentBytes > FIELDS_BYTES_MAX) {
       trap(
@@ -295,10 +295,18 @@ export class HostMessages {
       const receiver = bytes.toString("latin1", at, at + uint16At(bytes, draft + 4));
       // Appends "/" to the receiver, so that an address without a key also matches the agent's name.
       if (kind !== EFFECT_SEND || `${receiver}/`.startsWith(`${name}/`))
-        trap("QUOTA_EXHAUSTED", `${name} holds ${String(pendingBytes)} unhandled bytes here`);
+        exceed(
+          "mailboxBytesMax",
+          "QUOTA_EXHAUSTED",
+          `${name} holds ${String(pendingBytes)} unhandled bytes here`,
+        );
     }
     if (hash === actor.hash && actor.inbox.length >= limits.mailboxMessagesMax) {
-      trap("MAILBOX_FULL", "the actor sends to itself, and its mailbox is full");
+      exceed(
+        "mailboxMessagesMax",
+        "MAILBOX_FULL",
+        "the actor sends to itself, and its mailbox is full",
+      );
     }
   }
 

@@ -8,7 +8,7 @@ import {
   EFFECT_STATE_DELETE,
   EFFECT_STATE_PUT,
 } from "../../message/effects.ts";
-import { HOST_FUEL, trap } from "./turn-context.ts";
+import { exceed, HOST_FUEL } from "./turn-context.ts";
 import type { TurnContext } from "./turn-context.ts";
 
 export class HostState {
@@ -72,7 +72,11 @@ export class HostState {
     const draftBytes = actor.stateDraftBytes + bytes - bytesBefore;
     const max = revision.manifest.limits.stateBytesMax;
     if (bytes > bytesBefore && actor.stateBytes + draftBytes > max) {
-      trap("STATE_TOO_LARGE", `the actor's state would pass ${String(max)} bytes`);
+      exceed(
+        "stateBytesMax",
+        "STATE_TOO_LARGE",
+        `the actor's state would pass ${String(max)} bytes`,
+      );
     }
     actor.stateDraftBytes = draftBytes;
   }

@@ -13,7 +13,7 @@ import type { AgentRevision } from "../../agent/agent-revision.ts";
 import { rootOf } from "../../partition/state/actor.ts";
 import type { Actor, Handler, RootMessage } from "../../partition/state/actor.ts";
 import type { PendingMessage } from "../../partition/state/pending-message.ts";
-import type { LogLine } from "../../partition/turns/turn-batch.ts";
+import type { TurnLimit, LogLine, TurnIncident } from "../../partition/turns/turn-batch.ts";
 import {
   EFFECT_HANDLER,
   EFFECT_HANDLER_AT_NUMBER,
@@ -24,7 +24,9 @@ import {
   HANDLER_REFUSED,
 } from "../../message/effects.ts";
 import type { EffectRing } from "../../message/effects.ts";
+import { withShortNames } from "../../contract/stack-frame.ts";
 import { LOG_ERROR, LOG_WARN } from "../../contract/watch.ts";
+import { UnreadableMemory } from "../heap/bounded-memory.ts";
 import { recordStart } from "../heap/start-record.ts";
 import type { GuestAdapter } from "./guest-adapter.ts";
 import { traceExtension, traceOf, turnSpanId } from "../../partition/turns/message-trace.ts";
@@ -72,6 +74,20 @@ export function trap(code: ErrorCode, reason: string): never {
   throw new HostTrap(code, reason);
 }
 
+export class LimitTrap extends HostTrap {
+  readonly limit: TurnLimit;
+
+  constructor(limit: TurnLimit, code: ErrorCode, reason: string) {
+    super(code, reason);
+    this.limit = limit;
+  }
+}
+
+/** Like `trap`, for a limit that can be raised. The executor adds that advice to `reason`, whose own text a program may read in a replay. */
+export function exceed(limit: TurnLimit, code: ErrorCode, reason: string): never {
+  throw new LimitTrap(limit, code, reason);
+}
+
 /**
  * Memory of the running instance. When the guest grows its memory, `bytes` becomes empty, and `refresh` must be called.
  */
@@ -111,6 +127,8 @@ export class TurnContext {
   usedRandomness = false;
   /** True if the turn has called `destroy`. The actor's next message must then not run in this memory. */
   isDestroying = false;
+  /** Set if the memory could not grow during the turn, because of its limit. */
+  refusedGrowth: TurnIncident | undefined;
   /** Numbers of the handlers that had replied when the turn switched to another handler with `actFor`. */
   private readonly repliers = new Set<number>();
   /** Numbers of the handlers that this turn has ended, except for its own. */
@@ -196,6 +214,7 @@ export class TurnContext {
     this.handler = handler;
     this.replied = handler?.replied ?? false;
     this.usedRandomness = this.isDestroying = false;
+    this.refusedGrowth = undefined;
     this.revision = revision;
     this.ringStart = this.ring.cursor;
     this.logLinesLeft = LOG_LINES_PER_TURN_MAX;
@@ -284,6 +303,23 @@ export class TurnContext {
     this.ring.bytes.set(text, at + EFFECT_HANDLER_HEADER_BYTES);
   }
 
+  /** Called when the memory can't grow because of its limit. The guest goes on, and must notice nothing of this call. */
+  noteRefusedGrowth(): void {
+    if (this.hasMessage && this.replayState === undefined)
+      this.refusedGrowth ??= this.incident("memoryPagesMax");
+  }
+
+  /** Called during a host call or after a trap, while the guest's memory still has its call stack. */
+  incident(limit: TurnLimit | undefined): TurnIncident {
+    try {
+      return { limit, stack: this.memory.adapter?.stack?.().map(withShortNames) ?? [] };
+    } catch (error) {
+      // The fuel may end while the interpreter changes its stack, or the stack may be too costly to read.
+      if (!(error instanceof UnreadableMemory)) throw error;
+      return { limit, stack: [] };
+    }
+  }
+
   /** Charges the guest fuel for work of the host, so that a turn's fuel also limits the time of its host calls. */
   charge(fuel: number): void {
     if (this.isSilent) return;
@@ -320,7 +356,11 @@ export class TurnContext {
     const limit = this.revision.manifest.limits.effectsBytesMax;
     const used = ring.cursor - this.ringStart;
     if (used + bytes + 3 > limit) {
-      trap("EFFECTS_TOO_LARGE", `the effects of this turn pass ${String(limit)} bytes`);
+      exceed(
+        "effectsBytesMax",
+        "EFFECTS_TOO_LARGE",
+        `the effects of this turn pass ${String(limit)} bytes`,
+      );
     }
     this.charge(bytes * HOST_FUEL.effectByte);
     return ring.reserve(kind, short, number, bytes);

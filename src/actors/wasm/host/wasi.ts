@@ -3,6 +3,7 @@
  * files, sockets or arguments, and the clock and the random numbers come from the turn. Specification:
  * https://github.com/WebAssembly/WASI (preview 1, witx)
  */
+import { REFUSED_GROWTH_FD } from "../rewrite/appended-functions.ts";
 import { HOST_FUEL, HostTrap, trap } from "./turn-context.ts";
 import type { TurnContext } from "./turn-context.ts";
 
@@ -76,7 +77,10 @@ export function wasiImports(
     args_get: () => SUCCESS,
     environ_get: () => SUCCESS,
     sched_yield: () => SUCCESS,
-    fd_close: () => SUCCESS,
+    fd_close: (fd: number) => {
+      if (fd === REFUSED_GROWTH_FD) turn.noteRefusedGrowth();
+      return SUCCESS;
+    },
     fd_seek: () => SPIPE,
     fd_prestat_get: () => BADF,
     fd_fdstat_get: (fd: number, at: number) => {

@@ -90,6 +90,7 @@ export function planAlone(batch: TurnBatch, job: LongTurnJob): Actor {
 export function outcomeOf(batch: TurnBatch): Omit<LongTurnResult, "memory"> {
   return {
     failure: batch.failures.get(0),
+    incident: batch.incidents.get(0),
     open: batch.status[0] === TURN_LEFT_OPEN,
     effects: Buffer.from(batch.ring.bytes.subarray(batch.ringFrom[0], batch.ringTo[0])),
     fuel: batch.fuel[0]!,

@@ -81,7 +81,7 @@ function run(request: LongTurnRequest): LongTurnOutcome {
   const actor = planAlone(batch, job);
   actor.live = instance;
   // A failure of the host ends the thread, and the worker starts another one.
-  executor.runAlone(batch);
+  executor.runAlone(batch, false);
   executor.drop(actor);
   const outcome = outcomeOf(batch);
   if (outcome.failure !== undefined) {

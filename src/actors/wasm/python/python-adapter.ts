@@ -6,7 +6,7 @@ import { wasiImports } from "../host/wasi.ts";
 import { handlerImports } from "./handler-imports.ts";
 import { withLibrary } from "./library.ts";
 import { PYTHON_EXPORT_NAMES, PythonGuest } from "./python-guest.ts";
-import { addSourceLines } from "./traceback.ts";
+import { addSourceLines, locate } from "./traceback.ts";
 import { withVectors } from "./vector-calls.ts";
 
 export const pythonAdapter = {
@@ -21,4 +21,5 @@ export const pythonAdapter = {
   },
   open: (exports, memory) => new PythonGuest(exports, memory),
   mapTrace: addSourceLines,
+  locate,
 } satisfies AdapterKind;

@@ -1,4 +1,6 @@
 /** A CPython instance that runs an agent's program. All data that must outlast a turn is in the guest's memory. */
+import { pythonStack } from "../heap/python-stack.ts";
+import type { StackFrame } from "../../contract/stack-frame.ts";
 import { START_FUEL, type GuestAdapter } from "../host/guest-adapter.ts";
 import type { GuestMemory } from "../host/turn-context.ts";
 import { OwnBudget } from "../host/own-budget.ts";
@@ -74,6 +76,10 @@ export class PythonGuest implements GuestAdapter {
   importCarried(request: Buffer): Buffer {
     this.start();
     return this.bytesOf(this.call(CALL.importState, request));
+  }
+
+  stack(): StackFrame[] {
+    return pythonStack(this.bytes());
   }
 
   private call(number: number, argument: Uint8Array): bigint {

@@ -2,6 +2,10 @@
  * Adds the lines of source code to tracebacks of Python. An actor's memory has only compiled code, so Python itself can't
  * show them.
  */
+import type { SourceFrame, StackFrame } from "../../contract/stack-frame.ts";
+
+/** Matches the files of the runtime and of Python's import, as `_HIDDEN` in sdk/python/runtime/caxton/failure.py does. */
+const RUNTIME_FILE = /^(caxton\/|<frozen importlib|\/lib\/importlib|\/lib\/_caxton_boot)/;
 /** Matches a frame of a traceback. The margin may contain `|`, which Python prints before the frames of an exception in an ExceptionGroup. */
 const FRAME = /^([ |]+)File "(.+)", line (\d+)(, in .+)?$/;
 
@@ -17,4 +21,11 @@ export function addSourceLines(text: string, sources: string): string {
     return code === "" ? [line] : [line, `${margin}  ${code}`];
   });
   return lines.join("\n");
+}
+
+export function locate(stack: readonly StackFrame[], sources: string): SourceFrame[] {
+  const files = JSON.parse(sources) as object;
+  return stack
+    .filter(({ file }) => !RUNTIME_FILE.test(file))
+    .map((frame) => ({ ...frame, isInPackage: !Object.hasOwn(files, frame.file) }));
 }

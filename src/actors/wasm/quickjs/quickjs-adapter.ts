@@ -6,7 +6,7 @@ import { FirstRuntimeGuest } from "./first-runtime-guest.ts";
 import { hostCall } from "./host-functions.ts";
 import { QUICKJS_EXPORT_NAMES } from "./quickjs-exports.ts";
 import { QuickJsGuest } from "./quickjs-guest.ts";
-import { mapTrace } from "./stack-trace.ts";
+import { locate, mapTrace } from "./stack-trace.ts";
 
 export const quickJsAdapter = {
   ownExports: QUICKJS_EXPORT_NAMES,
@@ -30,6 +30,7 @@ export const quickJsAdapter = {
   },
   open: (exports, memory) => new QuickJsGuest(exports, memory),
   mapTrace,
+  locate,
 } satisfies AdapterKind;
 
 export const firstRuntimeAdapter = {

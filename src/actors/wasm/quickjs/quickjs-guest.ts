@@ -14,6 +14,8 @@ import type { GuestAdapter } from "../host/guest-adapter.ts";
 import { OwnBudget } from "../host/own-budget.ts";
 import { HostTrap } from "../host/turn-context.ts";
 import type { GuestMemory } from "../host/turn-context.ts";
+import { quickJsStack } from "../heap/quickjs-stack.ts";
+import type { StackFrame } from "../../contract/stack-frame.ts";
 import { forgetMarks, markAllUnwritten } from "../heap/write-marks.ts";
 import { HOST_EXPORT } from "../rewrite/host-exports.ts";
 import { describeFailure } from "./failure.ts";
@@ -231,6 +233,10 @@ export class QuickJsGuest implements GuestAdapter {
 
   get isStarting(): boolean {
     return this.ownBudget.isRunning;
+  }
+
+  stack(): StackFrame[] {
+    return quickJsStack(this.bytes());
   }
 
   finishTemplate(): void {

@@ -1,6 +1,7 @@
 /** Replaces positions in stack traces of a bundled program by positions in the author's files. */
 import { SourceMap } from "node:module";
 import { LruCache } from "../../../base/collections/lru-cache.ts";
+import type { SourceFrame, StackFrame } from "../../contract/stack-frame.ts";
 import { blamePackage } from "./failure.ts";
 import { PROGRAM_FILE } from "./quickjs-guest.ts";
 
@@ -18,14 +19,29 @@ export function mapTrace(text: string, sourceMap: string): string {
   const lines = text.split("\n").map((line) => {
     const [, position, row, column] = FRAME.exec(line) ?? [];
     if (position === undefined) return line;
-    const entry = map.findEntry(Number(row) - 1, Number(column) - 1);
-    if (!("originalSource" in entry)) return undefined;
-    const { originalSource, originalLine, originalColumn } = entry;
-    if (RUNTIME_SOURCE.test(originalSource)) return undefined;
-    const shown = `(${originalSource}:${originalLine + 1}:${originalColumn + 1})`;
-    return line.replace(position, shown);
+    const found = originOf(map, Number(row), Number(column));
+    return found && line.replace(position, `(${found.file}:${found.line}:${found.column})`);
   });
   return blamePackage(lines.filter((line) => line !== undefined).join("\n"));
+}
+
+export function locate(stack: readonly StackFrame[], sourceMap: string): SourceFrame[] {
+  return stack.flatMap(({ name, file, line, column = 1 }) => {
+    const found = file === PROGRAM_FILE && originOf(parsed(sourceMap), line, column);
+    return found ? { name, ...found, isInPackage: found.file.includes("node_modules/") } : [];
+  });
+}
+
+/** Returns undefined for a position in the runtime. */
+function originOf(
+  map: SourceMap,
+  line: number,
+  column: number,
+): Required<Omit<StackFrame, "name">> | undefined {
+  const entry = map.findEntry(line - 1, column - 1);
+  if (!("originalSource" in entry) || RUNTIME_SOURCE.test(entry.originalSource)) return undefined;
+  const { originalSource: file, originalLine, originalColumn } = entry;
+  return { file, line: originalLine + 1, column: originalColumn + 1 };
 }
 
 function parsed(sourceMap: string): SourceMap {

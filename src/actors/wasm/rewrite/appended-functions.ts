@@ -109,6 +109,19 @@ export function refusalCheck(depth: number, pagesMax: number): Uint8Array {
   });
 }
 
+/** A module tells the host that it has reached its memory limit by closing this file. A new import would renumber all functions of stored modules. */
+export const REFUSED_GROWTH_FD = -0x4d454d;
+
+/** Returns code to insert after `refusalCheck`. `close` is the index of the module's import `fd_close`. It costs no fuel. */
+export function refusalReport(close: number): Uint8Array {
+  return write((writer) => {
+    writer.byte(OP.i32Const);
+    writer.s32(REFUSED_GROWTH_FD);
+    writer.instruction(OP.call, close);
+    writer.byte(OP.drop);
+  });
+}
+
 /**
  * Returns a function that sets the fuel, sets the call depth to 0, and then calls `callees` in order.
  * The call depth must be reset because a trap skips the code that would have lowered it.

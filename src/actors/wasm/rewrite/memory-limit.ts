@@ -1,5 +1,5 @@
 /** Changes the memory limit or the exports of an already rewritten module. The changed module can run on the memory of an instance of the unchanged one. */
-import { growthAttempt, meterBytes, refusalCheck } from "./appended-functions.ts";
+import { growthAttempt, meterBytes, refusalCheck, refusalReport } from "./appended-functions.ts";
 import { ByteReader } from "./byte-reader.ts";
 import { ByteWriter } from "./byte-writer.ts";
 import { SECTION } from "./module-model.ts";
@@ -20,17 +20,22 @@ export function withMemoryLimit(module: Uint8Array, before: number, pagesMax: nu
 /**
  * Returns the module with a memory.grow that traps if the operating system refuses memory within the limit. Otherwise the guest would think it had
  * reached the limit, and a replay would differ. Applied just before compiling, not to the stored module, so it covers the modules of all releases.
+ * A module that imports `fd_close`, as both interpreters do, also tells the host when it reaches the limit.
  */
 export function withStrictGrowth(module: Uint8Array): Uint8Array {
   let pagesMax: number | undefined;
+  let close = -1;
   return withSections(module, (id, section, fuelGlobal) => {
+    if (id === SECTION.import)
+      close = importsIn(section).indexOf("wasi_snapshot_preview1.fd_close");
     // The section holds four numbers: the count of memories, then the memory's flags, minimum and maximum.
     if (id === SECTION.memory && section.u32() > 0)
       pagesMax = [section.u32(), section.u32(), section.u32()][2];
     if (id !== SECTION.code || pagesMax === undefined) return undefined;
     // Matches and replaces only the start of `growMemory`. The rest must stay as it is, because its fuel per page differs between releases.
     const attempt = growthAttempt(fuelGlobal);
-    const checked = Buffer.concat([attempt, refusalCheck(fuelGlobal + 1, pagesMax)]);
+    const report = close < 0 ? [] : [refusalReport(close)];
+    const checked = Buffer.concat([attempt, refusalCheck(fuelGlobal + 1, pagesMax), ...report]);
     return replaceStart(section, attempt, checked);
   });
 }
@@ -53,6 +58,17 @@ export function withExports(
     out.u32(all.size);
     for (const entry of all.values()) out.copy(entry);
     return out.written;
+  });
+}
+
+/** Returns the names of a deployed module's imports, which are all functions. */
+function importsIn(section: ByteReader): string[] {
+  return Array.from({ length: section.u32() }, () => {
+    const name = `${section.name()}.${section.name()}`;
+    // Skips the import's kind and type.
+    section.byte();
+    section.u32();
+    return name;
   });
 }
 

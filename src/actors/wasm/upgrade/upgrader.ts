@@ -59,7 +59,7 @@ import {
 } from "./upgrade-form.ts";
 import { PAGE_BYTES } from "../../../base/quantities/units.ts";
 
-/** The minimum fuel of an export or import. If the agent's `fuelPerMessage` is higher, that is the minimum instead. */
+/** The minimum fuel of an export or import. If the agent's `fuelPerMessage` is higher, that is the minimum instead, up to `UpgraderPorts.fuelMax`. */
 const FUEL_MIN = 1_000_000_000;
 /** Further fuel for each byte of the memory that is exported, and of the state that is imported. */
 const FUEL_PER_MEMORY_BYTE = 1000;
@@ -83,6 +83,8 @@ function addsMigrations(from: AgentRevision, to: AgentRevision): boolean {
 export type OldMemory = Pick<ScriptMemory, "loaded" | "bytes">;
 
 export interface UpgraderPorts {
+  /** Bounds the share of `fuelPerMessage` in the budget, because upgrades run on the worker's thread. */
+  readonly fuelMax: number;
   revision(id: number): AgentRevision;
   /** Returns an instance that is not initialised. Its memory can grow to `pagesMax`. */
   instantiate(revision: AgentRevision, pagesMax: number): WasmInstance;
@@ -426,7 +428,10 @@ export class Upgrader {
     turn.begin(actor, new PendingMessage(0, 0, own, 0, own.length, -1, 0), undefined, revision);
     turn.memory = instance;
     instance.isUsed = true;
-    this.fuel = Math.max(FUEL_MIN, revision.manifest.limits.fuelPerMessage) + extraFuel;
+    // The upgrade that is replayed may have run on a node with a higher bound.
+    const fuelMax = turn.replayState === undefined ? this.ports.fuelMax : Infinity;
+    const ofTurn = Math.min(revision.manifest.limits.fuelPerMessage, fuelMax);
+    this.fuel = Math.max(FUEL_MIN, ofTurn) + extraFuel;
     instance.begin(BigInt(this.fuel));
     try {
       const result = work();

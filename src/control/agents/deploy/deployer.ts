@@ -20,7 +20,7 @@ import { invariant } from "../../../base/assert.ts";
 import { sum } from "../../../base/collections/long-lists.ts";
 import { type Finding, invalidManifest } from "../../../base/errors.ts";
 import type { NodeLimits } from "../../../base/config/config-schema.ts";
-import { namedMemoryPages } from "../../../base/config/named-memory.ts";
+import { unnamedLimits } from "../../../base/config/named-limits.ts";
 import type { RehearsalReport } from "../../../gen/caxton/v1/rehearsal.ts";
 import { BOTH_FEATURE } from "../../../actors/message/index.ts";
 import type { AgentAnnouncer } from "../agent-announcer.ts";
@@ -202,8 +202,8 @@ export class Deployer {
       .some(
         ({ agent, sourceSha256 }) => agent === fullName(manifest) && sourceSha256 === undefined,
       );
-    const stable = before && registry.revision(before.revision);
-    const hasDefault = stable?.manifest.limits.memoryPagesMax === manifest.limits.memoryPagesMax;
+    const running = before === undefined ? [] : [before.revision, newestRevision(before)];
+    const deployed = running.map((id) => registry.revision(id));
     const outcome = await builds.run({
       source,
       manifest,
@@ -212,8 +212,7 @@ export class Deployer {
       wantsBundles,
       library: await this.libraryFor(before),
       keepsBundlerNames: !supports(this.ports.controller.clusterVersion, "upgradedMemories"),
-      choosesMemory: namedMemoryPages(request.manifest) === undefined,
-      sourceWithDefault: hasDefault ? (stable.sourceSha256 ?? "") : undefined,
+      choice: { ...unnamedLimits(request.manifest), deployed },
     });
     if (outcome.kind === "refused") throw buildRefusal(request, limits, outcome);
     const features = outcome.kind === "built" ? outcome.built.code.features : undefined;

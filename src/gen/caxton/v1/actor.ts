@@ -331,6 +331,8 @@ export interface Actor {
   lastActiveMs: number;
   /** Differs between the actors that have had this address. 0 if the actor is from an earlier release. */
   incarnation: number;
+  /** Whether its last turn left it with 80 % of `limits.memoryPagesMax` or more, or ran out of memory. */
+  nearMemoryLimit: boolean;
 }
 
 export interface ListActorsRequest {
@@ -354,7 +356,11 @@ export interface ListActorsRequest {
     | boolean
     | undefined;
   /** Sorts by the last activity instead. */
-  order?: ActorOrder | undefined;
+  order?:
+    | ActorOrder
+    | undefined;
+  /** Only actors that are `near_memory_limit`. */
+  nearMemoryLimit?: boolean | undefined;
 }
 
 export interface ListActorsResponse {
@@ -545,6 +551,7 @@ function createBaseActor(): Actor {
     turnFrame: 0,
     lastActiveMs: 0,
     incarnation: 0,
+    nearMemoryLimit: false,
   };
 }
 
@@ -612,6 +619,9 @@ export const Actor: MessageFns<Actor> = {
     }
     if (message.incarnation !== 0) {
       writer.uint32(168).int64(message.incarnation);
+    }
+    if (message.nearMemoryLimit !== false) {
+      writer.uint32(176).bool(message.nearMemoryLimit);
     }
     return writer;
   },
@@ -797,6 +807,14 @@ export const Actor: MessageFns<Actor> = {
             message.incarnation = longToNumber(reader.int64());
             continue;
           }
+          case 22: {
+            if (tag !== 176) {
+              break;
+            }
+
+            message.nearMemoryLimit = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -835,6 +853,7 @@ export const Actor: MessageFns<Actor> = {
     message.turnFrame = object.turnFrame ?? 0;
     message.lastActiveMs = object.lastActiveMs ?? 0;
     message.incarnation = object.incarnation ?? 0;
+    message.nearMemoryLimit = object.nearMemoryLimit ?? false;
     return message;
   },
 };
@@ -850,6 +869,7 @@ function createBaseListActorsRequest(): ListActorsRequest {
     upgradeFailed: undefined,
     sorted: undefined,
     order: undefined,
+    nearMemoryLimit: undefined,
   };
 }
 
@@ -881,6 +901,9 @@ export const ListActorsRequest: MessageFns<ListActorsRequest> = {
     }
     if (message.order !== undefined) {
       writer.uint32(72).int32(actorOrderToNumber(message.order));
+    }
+    if (message.nearMemoryLimit !== undefined) {
+      writer.uint32(80).bool(message.nearMemoryLimit);
     }
     return writer;
   },
@@ -970,6 +993,14 @@ export const ListActorsRequest: MessageFns<ListActorsRequest> = {
             message.order = actorOrderFromJSON(reader.int32());
             continue;
           }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.nearMemoryLimit = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -996,6 +1027,7 @@ export const ListActorsRequest: MessageFns<ListActorsRequest> = {
     message.upgradeFailed = object.upgradeFailed ?? undefined;
     message.sorted = object.sorted ?? undefined;
     message.order = object.order ?? undefined;
+    message.nearMemoryLimit = object.nearMemoryLimit ?? undefined;
     return message;
   },
 };

@@ -645,6 +645,8 @@ export interface AgentActivity {
   sent: { [key: string]: number };
   /** Tells one rollout from the next. */
   rolloutStartedAtMs: number;
+  /** Number of actors that are `near_memory_limit`. */
+  actorsNearMemoryLimit: number;
 }
 
 export interface AgentActivity_SentEntry {
@@ -3964,6 +3966,7 @@ function createBaseAgentActivity(): AgentActivity {
     latencyCounts: [],
     sent: {},
     rolloutStartedAtMs: 0,
+    actorsNearMemoryLimit: 0,
   };
 }
 
@@ -4014,6 +4017,9 @@ export const AgentActivity: MessageFns<AgentActivity> = {
     });
     if (message.rolloutStartedAtMs !== 0) {
       writer.uint32(112).int64(message.rolloutStartedAtMs);
+    }
+    if (message.actorsNearMemoryLimit !== 0) {
+      writer.uint32(120).int64(message.actorsNearMemoryLimit);
     }
     return writer;
   },
@@ -4156,6 +4162,14 @@ export const AgentActivity: MessageFns<AgentActivity> = {
             message.rolloutStartedAtMs = longToNumber(reader.int64());
             continue;
           }
+          case 15: {
+            if (tag !== 120) {
+              break;
+            }
+
+            message.actorsNearMemoryLimit = longToNumber(reader.int64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4195,6 +4209,7 @@ export const AgentActivity: MessageFns<AgentActivity> = {
       {},
     );
     message.rolloutStartedAtMs = object.rolloutStartedAtMs ?? 0;
+    message.actorsNearMemoryLimit = object.actorsNearMemoryLimit ?? 0;
     return message;
   },
 };

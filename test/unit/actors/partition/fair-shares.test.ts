@@ -7,6 +7,7 @@ import { ReadyQueue } from "../../../../src/actors/partition/turns/ready-queue.t
 import { LONG_TURN_FUEL } from "../../../../src/actors/partition/turns/turn-batch.ts";
 
 const UNSAVED_BYTES_MAX = 1000;
+const STOPPED = { monotonicMs: () => 0 };
 
 const actorOf = (agent: string): Actor =>
   ({
@@ -29,7 +30,7 @@ function batch(shares: FairShares, ready: ReadyQueue, max = Infinity): string[] 
 
 describe("agents that have work", () => {
   test("take turns, however many actors one of them has", () => {
-    const shares = new FairShares(UNSAVED_BYTES_MAX);
+    const shares = new FairShares(UNSAVED_BYTES_MAX, STOPPED);
     const ready = new ReadyQueue(shares, { tried: undefined }, { isOverShare: () => false });
     for (let i = 0; i < 1000; i++) ready.push(actorOf("many"));
     ready.push(actorOf("one"));
@@ -37,7 +38,7 @@ describe("agents that have work", () => {
   });
 
   test("run before one that has used more time", () => {
-    const shares = new FairShares(UNSAVED_BYTES_MAX);
+    const shares = new FairShares(UNSAVED_BYTES_MAX, STOPPED);
     const ready = new ReadyQueue(shares, { tried: undefined }, { isOverShare: () => false });
     ready.push(actorOf("greedy"));
     expect(batch(shares, ready)).toEqual(["greedy"]);
@@ -48,7 +49,7 @@ describe("agents that have work", () => {
   });
 
   test("run first after a pause, but can't save up much unused time", () => {
-    const shares = new FairShares(UNSAVED_BYTES_MAX);
+    const shares = new FairShares(UNSAVED_BYTES_MAX, STOPPED);
     const ready = new ReadyQueue(shares, { tried: undefined }, { isOverShare: () => false });
     for (const name of ["busy", "idle"]) ready.push(actorOf(name));
     batch(shares, ready);
@@ -66,7 +67,7 @@ describe("agents that have work", () => {
   });
 
   test("wait for the disk while most of the unsaved bytes are theirs", () => {
-    const shares = new FairShares(UNSAVED_BYTES_MAX);
+    const shares = new FairShares(UNSAVED_BYTES_MAX, STOPPED);
     const ready = new ReadyQueue(shares, { tried: undefined }, { isOverShare: () => false });
     for (const name of ["writer", "modest"]) ready.push(actorOf(name));
     batch(shares, ready);
@@ -85,7 +86,7 @@ describe("namespaces that have work", () => {
   const crowd = Array.from({ length: 100 }, (_, i) => `crowd/agent-${i}`);
 
   function busy(agents: readonly string[]) {
-    const shares = new FairShares(UNSAVED_BYTES_MAX);
+    const shares = new FairShares(UNSAVED_BYTES_MAX, STOPPED);
     const ready = new ReadyQueue(shares, { tried: undefined }, { isOverShare: () => false });
     for (const agent of agents) ready.push(actorOf(agent));
     /** Lets each turn end with `finish`, and makes its agent ready again. Returns the agents of all turns. */
@@ -147,9 +148,53 @@ describe("namespaces that have work", () => {
   });
 });
 
+describe("a long turn that runs for more than a second", () => {
+  function worker() {
+    const clock = { nowMs: 0, monotonicMs: () => clock.nowMs };
+    const shares = new FairShares(UNSAVED_BYTES_MAX, clock);
+    const account = (agent: string) => shares.charge(agent, 0, LONG_TURN_FUEL, 0);
+    const pass = (ms: number) => {
+      clock.nowMs += ms;
+      shares.noteOverruns();
+    };
+    const overrun = (agent: string) => {
+      const end = shares.beginLong(account(agent));
+      pass(1000);
+      return end;
+    };
+    const waiting = (...agents: string[]) => agents.filter((a) => shares.isWaiting(account(a)));
+    return { shares, account, pass, overrun, waiting };
+  }
+
+  test("lets the next one start, and does not free its place again", () => {
+    const { shares, account, pass, waiting } = worker();
+    const end = shares.beginLong(account("a/loop"));
+    pass(999);
+    expect([shares.overrunInMs, waiting("a/chat")]).toEqual([1, ["a/chat"]]);
+    pass(1);
+    expect([shares.overrunInMs, waiting("a/loop", "a/chat")]).toEqual([Infinity, []]);
+    shares.beginLong(account("a/chat"));
+    end(20_000);
+    expect(waiting("b/chat")).toEqual(["b/chat"]);
+  });
+
+  test("stops its own agent, and then its namespace, before the others wait", () => {
+    const { shares, overrun, waiting } = worker();
+    const all = ["a/loop", "a/chat", "b/chat"];
+    const ends = [overrun("a/loop"), overrun("a/loop")];
+    expect(waiting(...all)).toEqual(["a/loop"]);
+    ends.push(overrun("a/other"), overrun("c/loop"));
+    expect(waiting(...all)).toEqual(["a/loop", "a/chat"]);
+    ends.push(overrun("d/loop"));
+    expect([shares.overrunInMs, waiting(...all)]).toEqual([Infinity, all]);
+    for (const end of ends) end(20_000);
+    expect(waiting(...all)).toEqual([]);
+  });
+});
+
 describe("after a long turn", () => {
   function agent() {
-    const shares = new FairShares(UNSAVED_BYTES_MAX);
+    const shares = new FairShares(UNSAVED_BYTES_MAX, STOPPED);
     const account = shares.accountOf("one/agent");
     /** Runs turns, and returns how many of them moved to the other thread. */
     return (turns: number, fuel: number, { continues = false, mib = 0 } = {}): number => {

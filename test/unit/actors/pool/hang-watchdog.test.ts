@@ -20,11 +20,11 @@ class Thread {
   }
 }
 
-function watch() {
+function watch(fuelMax = 0) {
   const shared = new SharedArrayBuffer(HANG_WORDS * 4);
   const thread = new Thread();
   const log = pino({ level: "silent" });
-  const watchdog = new HangWatchdog([{ index: 0, shared, thread }], log);
+  const watchdog = new HangWatchdog([{ index: 0, shared, thread }], fuelMax, log);
   /** An hour of looks, during which the thread gets so much processor time. */
   const hour = async (cpuMs: number, between: () => void = () => undefined): Promise<void> => {
     for (let second = 0; second < 3600; second++) {
@@ -68,6 +68,13 @@ test("a thread whose step uses minutes of processor time is ended", async () => 
   steps.begin();
   await hour(120_000);
   expect(thread.ended).toBe(true);
+});
+
+test("a thread gets the time to replay a turn with the most fuel", async () => {
+  const { thread, steps, hour } = watch(200_000_000_000);
+  steps.begin();
+  await hour(120_000);
+  expect(thread.ended).toBe(false);
 });
 
 test("a thread that does not answer any more is ended", async () => {

@@ -6,7 +6,7 @@ import { compileManifest, manifestSchema } from "../../../../src/actors/agent/ma
 import { compileNamespace, namespaceText } from "../../../../src/actors/agent/namespace.ts";
 import { type ConfigSources, loadConfig } from "../../../../src/base/config/config.ts";
 import { configSchema } from "../../../../src/base/config/config-schema.ts";
-import { namedMemoryPages } from "../../../../src/base/config/named-memory.ts";
+import { namedMemoryPages } from "../../../../src/base/config/named-limits.ts";
 import { checkWith, settingsOf } from "../../../../src/base/config/schema.ts";
 import type { CaxtonError } from "../../../../src/base/errors.ts";
 

@@ -64,7 +64,7 @@ LASTING_EFFECT_KIND_EVENT: LastingEffectKind
 LASTING_EFFECT_KIND_HTTP: LastingEffectKind
 
 class Actor(_message.Message):
-    __slots__ = ("address", "partition", "status", "reason", "turns", "mailbox_messages", "state_keys", "state_bytes", "timers", "attempts", "restarts", "memory_bytes", "frame", "version", "pinned", "upgrade_failure", "restorable_until_ms", "upgrade_waits_for", "turn_frame", "last_active_ms", "incarnation")
+    __slots__ = ("address", "partition", "status", "reason", "turns", "mailbox_messages", "state_keys", "state_bytes", "timers", "attempts", "restarts", "memory_bytes", "frame", "version", "pinned", "upgrade_failure", "restorable_until_ms", "upgrade_waits_for", "turn_frame", "last_active_ms", "incarnation", "near_memory_limit")
     ADDRESS_FIELD_NUMBER: _ClassVar[int]
     PARTITION_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
@@ -86,6 +86,7 @@ class Actor(_message.Message):
     TURN_FRAME_FIELD_NUMBER: _ClassVar[int]
     LAST_ACTIVE_MS_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
+    NEAR_MEMORY_LIMIT_FIELD_NUMBER: _ClassVar[int]
     address: str
     partition: int
     status: ActorStatus
@@ -107,10 +108,11 @@ class Actor(_message.Message):
     turn_frame: int
     last_active_ms: int
     incarnation: int
-    def __init__(self, address: _Optional[str] = ..., partition: _Optional[int] = ..., status: _Optional[_Union[ActorStatus, str]] = ..., reason: _Optional[str] = ..., turns: _Optional[int] = ..., mailbox_messages: _Optional[int] = ..., state_keys: _Optional[int] = ..., state_bytes: _Optional[int] = ..., timers: _Optional[int] = ..., attempts: _Optional[int] = ..., restarts: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., frame: _Optional[int] = ..., version: _Optional[str] = ..., pinned: bool = ..., upgrade_failure: _Optional[str] = ..., restorable_until_ms: _Optional[int] = ..., upgrade_waits_for: _Optional[str] = ..., turn_frame: _Optional[int] = ..., last_active_ms: _Optional[int] = ..., incarnation: _Optional[int] = ...) -> None: ...
+    near_memory_limit: bool
+    def __init__(self, address: _Optional[str] = ..., partition: _Optional[int] = ..., status: _Optional[_Union[ActorStatus, str]] = ..., reason: _Optional[str] = ..., turns: _Optional[int] = ..., mailbox_messages: _Optional[int] = ..., state_keys: _Optional[int] = ..., state_bytes: _Optional[int] = ..., timers: _Optional[int] = ..., attempts: _Optional[int] = ..., restarts: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., frame: _Optional[int] = ..., version: _Optional[str] = ..., pinned: bool = ..., upgrade_failure: _Optional[str] = ..., restorable_until_ms: _Optional[int] = ..., upgrade_waits_for: _Optional[str] = ..., turn_frame: _Optional[int] = ..., last_active_ms: _Optional[int] = ..., incarnation: _Optional[int] = ..., near_memory_limit: bool = ...) -> None: ...
 
 class ListActorsRequest(_message.Message):
-    __slots__ = ("namespace", "agent", "status", "page_size", "page_token", "key_prefix", "upgrade_failed", "sorted", "order")
+    __slots__ = ("namespace", "agent", "status", "page_size", "page_token", "key_prefix", "upgrade_failed", "sorted", "order", "near_memory_limit")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     AGENT_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
@@ -120,6 +122,7 @@ class ListActorsRequest(_message.Message):
     UPGRADE_FAILED_FIELD_NUMBER: _ClassVar[int]
     SORTED_FIELD_NUMBER: _ClassVar[int]
     ORDER_FIELD_NUMBER: _ClassVar[int]
+    NEAR_MEMORY_LIMIT_FIELD_NUMBER: _ClassVar[int]
     namespace: str
     agent: str
     status: ActorStatus
@@ -129,7 +132,8 @@ class ListActorsRequest(_message.Message):
     upgrade_failed: bool
     sorted: bool
     order: ActorOrder
-    def __init__(self, namespace: _Optional[str] = ..., agent: _Optional[str] = ..., status: _Optional[_Union[ActorStatus, str]] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., key_prefix: _Optional[str] = ..., upgrade_failed: bool = ..., sorted: bool = ..., order: _Optional[_Union[ActorOrder, str]] = ...) -> None: ...
+    near_memory_limit: bool
+    def __init__(self, namespace: _Optional[str] = ..., agent: _Optional[str] = ..., status: _Optional[_Union[ActorStatus, str]] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., key_prefix: _Optional[str] = ..., upgrade_failed: bool = ..., sorted: bool = ..., order: _Optional[_Union[ActorOrder, str]] = ..., near_memory_limit: bool = ...) -> None: ...
 
 class ListActorsResponse(_message.Message):
     __slots__ = ("actors", "next_page_token")

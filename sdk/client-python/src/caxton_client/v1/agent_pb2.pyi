@@ -459,7 +459,7 @@ class GetActivityResponse(_message.Message):
     def __init__(self, agents: _Optional[_Iterable[_Union[AgentActivity, _Mapping]]] = ..., dead_letters: _Optional[_Mapping[str, int]] = ..., latency_bounds_seconds: _Optional[_Iterable[float]] = ..., partitions_missing: _Optional[int] = ...) -> None: ...
 
 class AgentActivity(_message.Message):
-    __slots__ = ("namespace", "name", "version", "suspended", "rollout", "actors", "quarantined_actors", "failed_upgrades", "memory_bytes", "messages_handled", "messages_failed", "latency_counts", "sent", "rollout_started_at_ms")
+    __slots__ = ("namespace", "name", "version", "suspended", "rollout", "actors", "quarantined_actors", "failed_upgrades", "memory_bytes", "messages_handled", "messages_failed", "latency_counts", "sent", "rollout_started_at_ms", "actors_near_memory_limit")
     class SentEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -481,6 +481,7 @@ class AgentActivity(_message.Message):
     LATENCY_COUNTS_FIELD_NUMBER: _ClassVar[int]
     SENT_FIELD_NUMBER: _ClassVar[int]
     ROLLOUT_STARTED_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    ACTORS_NEAR_MEMORY_LIMIT_FIELD_NUMBER: _ClassVar[int]
     namespace: str
     name: str
     version: str
@@ -495,7 +496,8 @@ class AgentActivity(_message.Message):
     latency_counts: _containers.RepeatedScalarFieldContainer[float]
     sent: _containers.ScalarMap[str, float]
     rollout_started_at_ms: int
-    def __init__(self, namespace: _Optional[str] = ..., name: _Optional[str] = ..., version: _Optional[str] = ..., suspended: bool = ..., rollout: _Optional[str] = ..., actors: _Optional[int] = ..., quarantined_actors: _Optional[int] = ..., failed_upgrades: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., messages_handled: _Optional[int] = ..., messages_failed: _Optional[int] = ..., latency_counts: _Optional[_Iterable[float]] = ..., sent: _Optional[_Mapping[str, float]] = ..., rollout_started_at_ms: _Optional[int] = ...) -> None: ...
+    actors_near_memory_limit: int
+    def __init__(self, namespace: _Optional[str] = ..., name: _Optional[str] = ..., version: _Optional[str] = ..., suspended: bool = ..., rollout: _Optional[str] = ..., actors: _Optional[int] = ..., quarantined_actors: _Optional[int] = ..., failed_upgrades: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., messages_handled: _Optional[int] = ..., messages_failed: _Optional[int] = ..., latency_counts: _Optional[_Iterable[float]] = ..., sent: _Optional[_Mapping[str, float]] = ..., rollout_started_at_ms: _Optional[int] = ..., actors_near_memory_limit: _Optional[int] = ...) -> None: ...
 
 class GetAgentRequest(_message.Message):
     __slots__ = ("namespace", "name")
