@@ -3,7 +3,7 @@ import { ensureError } from "../../src/base/errors.ts";
 import { UsageError } from "../usage-error.ts";
 
 /** Holds the JSON of the largest message that a server can be set to accept. */
-export const LINE_BYTES_MAX = 8 * 1024 * 1024;
+export const LINE_BYTES_MAX = 96 * 1024 * 1024;
 const LINE_FEED = 0x0a;
 const BYTE_ORDER_MARK = Buffer.from("\uFEFF");
 const WHITE_SPACE: ReadonlySet<number | undefined> = new Set(Buffer.from(" \t\r"));

@@ -21,6 +21,7 @@ export {
 export { buildRefusal, checkSourceBytes, sourceBytes } from "./size-refusals.ts";
 export {
   buildAlone,
+  earlierManifestOf,
   manifestOf,
   type NewVersion,
   templateKeyOfCode,

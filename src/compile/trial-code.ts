@@ -7,6 +7,7 @@ import {
   type AgentRevision,
   compileManifest,
   fullName,
+  withoutLargeContents,
 } from "../actors/agent/index.ts";
 import type { DeployRequest } from "../actors/contract/index.ts";
 import { decodeDelta, type LoadedModule, withStrictGrowth } from "../actors/wasm/index.ts";
@@ -64,8 +65,19 @@ export function manifestOf(
   { manifest, source }: Pick<DeployRequest, "manifest" | "source">,
   limits: NodeLimits,
 ): AgentManifest {
-  const isScript = source.kind === "source" && source.language !== "assemblyscript";
-  return compileManifest(manifest, limits, isScript);
+  return compileManifest(manifest, limits, isScript(source));
+}
+
+/** See `withoutLargeContents`. */
+export function earlierManifestOf(
+  { manifest, source }: Pick<DeployRequest, "manifest" | "source">,
+  limits: NodeLimits,
+): AgentManifest | undefined {
+  return withoutLargeContents(manifest, limits, isScript(source));
+}
+
+function isScript(source: DeployRequest["source"]): boolean {
+  return source.kind === "source" && source.language !== "assemblyscript";
 }
 
 export async function trialCodeOf(added: NewVersion): Promise<TrialCode> {

@@ -1,4 +1,5 @@
 /** Creates the parts of the kernel that run partitions: the worker pool, the routing of messages, and the link to the cluster. */
+import { smallContentBytesMax } from "../base/config/message-limits.ts";
 import { NOTHING_DELIVERED } from "../actors/contract/index.ts";
 import { systemClock } from "../base/clock.ts";
 import { CaxtonError } from "../base/errors.ts";
@@ -108,7 +109,7 @@ export function createRuntime(
     config: config.egress,
     rates: options.rates?.buckets ?? new Rates(systemClock),
     secrets,
-    messageBytesMax: () => (options.limits?.() ?? config.limits).messageBytesMax,
+    messageBytesMax: () => smallContentBytesMax(options.limits?.() ?? config.limits),
     log,
     onEnd: (call) => watcher?.httpCallEnded(call),
   });
@@ -123,6 +124,7 @@ export function createRuntime(
     pool,
     partitions,
     limits: config.limits,
+    log: storage.log,
     health,
     outputs,
     ownership: join && new OwnershipCheck(appender, storage.log, partitions),

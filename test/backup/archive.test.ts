@@ -432,7 +432,8 @@ describe("while the archive is down", () => {
     expect((await frameNumbers(reader, 0)).slice(0, before.length)).toEqual(before);
     expect(await archivedTotal(reader, "a", gap!.fromMs)).toBe(5);
     expect(await archivedTotal(reader, "a")).toBe(total);
-    expect((await restoreOf(archive, beforeMs)).later).toMatchObject({
+    // The gap begins after the last upload that the node saw succeed, which may be one before the last that is in the folder.
+    expect((await restoreOf(archive, Math.min(beforeMs, gap!.fromMs))).later).toMatchObject({
       erased: ["default/counter/erased"],
       unnamed: 1,
       unknownAfterMs: undefined,

@@ -11,6 +11,8 @@ export class Page {
   #resets = 0;
   /** Set from `expectReset` until the page agrees with the model. Another reset would hide frames that were lost or doubled. */
   mayReset = false;
+  /** Set until a frame or a reset shows whether the page could resume. Its socket is open before the node has read the log. */
+  mayFailToResume = false;
   #hadWrongReset = false;
 
   constructor(nodes: Nodes) {
@@ -24,12 +26,14 @@ export class Page {
       WebSocket: ToAnyNode,
       onmessage: (data) => {
         const { items, item } = JSON.parse(data as string) as { items?: string[]; item: string };
+        this.mayFailToResume = false;
         this.#items = items ?? [...this.#items!, item];
       },
       onreset: () => {
         this.#items = undefined;
         this.#resets++;
-        this.#hadWrongReset ||= !this.mayReset;
+        this.#hadWrongReset ||= !this.mayReset && !this.mayFailToResume;
+        this.mayFailToResume = false;
       },
     });
   }

@@ -320,7 +320,7 @@ class Run {
     this.#hadQuota = this.#model.hasQuota;
     // The page can resume if its actor stays in the partition, and the log still has the frames after its position.
     if (this.#nodes.splitMoves(addressOf(ROOM))) this.#page?.expectReset();
-    else if (this.#page !== undefined) this.#page.mayReset = true;
+    else if (this.#page !== undefined) this.#page.mayFailToResume = true;
     await this.#nodes.split();
   }
 

@@ -33,7 +33,7 @@ test("other limits keep the whole memory: closures, an open handler, and more th
       return add(Number(text));
     }`;
   const deploy = (limits: object) => node.deploy("limits", source, { reentrant: true, limits });
-  await deploy({});
+  await deploy({ memoryPagesMax: 256 });
   expect(await node.ask("limits/a", `${10 * MIB}`)).toBe("1");
   expect(await node.ask("limits/a", `${20 * MIB}`)).toBe("AGENT_FAILED");
   const waiting = node.ask("limits/a", "wait");

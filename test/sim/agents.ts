@@ -76,6 +76,7 @@ function manifestOf(id: number, agent: string, swarm: Swarm): AgentManifest {
       mailboxBytesMax: swarm.mailboxBytesMax,
       messageBytesMax: 2048,
       effectsBytesMax: 6000,
+      ...(swarm.hasLarge && { messageBytesMax: 800_000, sentBytesMax: 4_000_000 }),
       stateBytesMax: 3000,
       timersMax: 4,
       asksPendingMax: 4,

@@ -201,6 +201,8 @@ export class Checks {
         !deadLetters.exceeds(processor.ownerLimits.deadLetterLimits),
         () => "too many dead letters",
       );
+      const { incoming, outgoing } = processor.state.contents;
+      promise(incoming.size + outgoing.size === 0, () => "parts of a content are left behind");
       const { evicted } = deadLetters;
       if (evicted > 0) this.ports.coverage.hit("dead letter evicted", evicted);
     }

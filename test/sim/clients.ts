@@ -13,7 +13,7 @@ import type { SeededRandom } from "../../src/base/random.ts";
 import { EPHEMERAL, TEMPORARY } from "./agents.ts";
 import type { Coverage } from "./coverage.ts";
 import { promise } from "./failure.ts";
-import { tokenOf } from "./plan.ts";
+import { contentOf, tokenOf } from "./plan.ts";
 import type { SimNode } from "./sim-node.ts";
 import type { ClientAnswer } from "./sim-requests.ts";
 import { pick } from "./swarm.ts";
@@ -175,7 +175,7 @@ export class Clients {
       id: series ? series.prefix + ++series.n : counts ? String(place) : token,
       sender,
       receiver,
-      content: Buffer.from(JSON.stringify({ ...plan, place, ...(counts ? { token } : {}) })),
+      content: Buffer.from(contentOf({ ...plan, place, ...(counts ? { token } : {}) })),
       ...(i % 2 === 0 ? {} : { headers: { traceparent: TRACEPARENT } }),
     });
     const request: Request = {

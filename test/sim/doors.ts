@@ -2,6 +2,7 @@
  * Works out from a partition's log which messages between agents it must refuse, without the kernel's code for that.
  */
 import type { AgentRevision } from "../../src/actors/agent/agent-revision.ts";
+import { FLAG_ASSEMBLED } from "../../src/actors/message/content-parts.ts";
 import { FLAG_WANTS_REPLY } from "../../src/actors/message/envelope-codes.ts";
 import { envelopeFlags, envelopeParts } from "../../src/actors/message/envelope.ts";
 import type { Control } from "../../src/actors/partition/control.ts";
@@ -32,7 +33,7 @@ export class Doors {
 
   /** Called with each message of an agent that arrives in the partition. */
   arrived(envelope: Buffer): void {
-    if ((envelopeFlags(envelope, 0) & ~FLAG_WANTS_REPLY) !== 0) return;
+    if ((envelopeFlags(envelope, 0) & ~(FLAG_WANTS_REPLY | FLAG_ASSEMBLED)) !== 0) return;
     const { sender, receiver, extensions } = envelopeParts(envelope, 0);
     const [from, to] = [
       namesIn(envelope, sender, receiver),

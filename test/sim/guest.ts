@@ -5,10 +5,11 @@ import { caxtonImports } from "../../src/actors/wasm/host/host-calls.ts";
 import type { TurnContext } from "../../src/actors/wasm/host/turn-context.ts";
 import type { PendingMessage } from "../../src/actors/partition/state/pending-message.ts";
 import { promise } from "./failure.ts";
-import { tokenOf } from "./plan.ts";
+import { contentOf, tokenOf } from "./plan.ts";
 import type { Plan } from "./plan.ts";
 
-const MEMORY_BYTES = 65_536;
+const MEMORY_BYTES = 1_048_576;
+const SMALL_REPLY_BYTES = 1000;
 const VALUE_AT = 32_768;
 /** Number of positions that are reserved for the sends of one turn. */
 const PLACES_PER_TURN = 1000;
@@ -36,7 +37,7 @@ interface HostCalls {
 export class Guest {
   private readonly turn: TurnContext;
   private readonly host: HostCalls;
-  private readonly bytes = Buffer.alloc(MEMORY_BYTES);
+  private readonly bytes = Buffer.allocUnsafeSlow(MEMORY_BYTES);
   /** Returns random numbers that differ in replay. Agents use them only to simulate a replay with other effects. */
   readonly entropy: () => number;
   private place = 0;
@@ -109,7 +110,7 @@ export class Guest {
 
   private draft(receiver: string, plan: Plan): number {
     const { bytes } = this;
-    const content = JSON.stringify(plan);
+    const content = contentOf(plan);
     bytes.fill(0, 0, DRAFT_HEADER_BYTES);
     bytes.writeUInt16LE(receiver.length, 4);
     bytes.writeUInt32LE(Buffer.byteLength(content), 12);
@@ -140,7 +141,8 @@ export class Guest {
   }
 
   reply(bytes: number): void {
-    this.host.reply(0, this.draft("", this.named({ ops: [], padding: "x".repeat(bytes) })));
+    const plan = bytes > SMALL_REPLY_BYTES ? { bulk: bytes } : { padding: "x".repeat(bytes) };
+    this.host.reply(0, this.draft("", this.named({ ops: [], ...plan })));
   }
 
   get(key: string): string | undefined {

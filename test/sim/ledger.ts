@@ -39,6 +39,14 @@ import {
   EFFECT_UNNUMBERED,
   sentMessageAt,
 } from "../../src/actors/message/effects.ts";
+import {
+  Assembly,
+  headOfPart,
+  isAbort,
+  isPart,
+  isStub,
+  partIdOf,
+} from "../../src/actors/message/content-parts.ts";
 import { FLAG_CLIENT, FLAG_FAILURE, FLAG_REPLY } from "../../src/actors/message/envelope-codes.ts";
 import { AT_CORRELATION, envelopeFlags, envelopeParts } from "../../src/actors/message/envelope.ts";
 import { servedByNode } from "../../src/actors/message/served-by-node.ts";
@@ -101,6 +109,7 @@ export class Ledger {
   private readonly ports: LedgerPorts;
   private readonly books: Book[];
   private readonly ids = new Set<string>();
+  private readonly parts = new Map<string, Buffer[]>();
   /** Tokens of accepted client messages. */
   readonly accepted = new Set<string>();
   readonly handled = new Map<string, string>();
@@ -210,7 +219,8 @@ export class Ledger {
     return {
       wake: ({ isHeadOnly }) => coverage.hit(isHeadOnly ? "sleeper expired" : "wake entry"),
       accepted: (flags, source, _incarnation, n, frame, offset, length) => {
-        this.take(partition, book, flags, source, n, frame.subarray(offset, offset + length));
+        const envelope = this.wholeOf(frame.subarray(offset, offset + length));
+        this.take(partition, book, flags, source, n, envelope);
       },
       turn: (turn, frame, from, to) => {
         this.turn(partition, book, turn, frame, from, to);
@@ -227,8 +237,8 @@ export class Ledger {
         book.doors.control(control);
         this.control(book, control);
       },
-      moved: () => {
-        coverage.hit("message moved");
+      moved: (_seq, frame, offset) => {
+        coverage.hit(isStub(frame, offset) ? "large message moved" : "message moved");
       },
       upgrade: (fields, address, frame, _entry, from, to) => {
         const { bytesLeft } = fields;
@@ -250,11 +260,30 @@ export class Ledger {
         coverage.hit("checkpoint named");
       },
       systemSend: (_no, frame, offset, length) => {
+        if (isPart(frame, offset))
+          return this.part(partition, book, frame.subarray(offset, offset + length));
         const isPiped = (envelopeFlags(frame, offset) & FLAG_CLIENT) !== 0;
         coverage.hit(isPiped ? "HTTP response piped to a client" : "failure sent to an asker");
         this.send(partition, book, frame.subarray(offset, offset + length), false);
       },
     };
+  }
+
+  private part(partition: number, book: Book, part: Buffer): void {
+    const { id, isRouted } = headOfPart(part, 0);
+    this.ports.coverage.hit(isAbort(part, 0) ? "large content aborted" : "part written");
+    this.parts.getOrInsert(id, []).push(part);
+    if (isRouted) this.number(partition, book, part);
+  }
+
+  /** Returns the message of a stub, from the parts that its sender has logged. */
+  private wholeOf(envelope: Buffer): Buffer {
+    if (!isStub(envelope, 0)) return envelope;
+    const parts = this.parts.get(partIdOf(envelope, 0));
+    if (parts === undefined && this.mayBeTorn) return envelope;
+    const assembly = Assembly.for(parts![0]!, 0);
+    for (const part of parts!) assembly.add(part, 0);
+    return assembly.finish(envelope, 0) ?? envelope;
   }
 
   private take(
@@ -284,7 +313,7 @@ export class Ledger {
         () => `${partition} took another ${n} than ${source} sent`,
       );
       book.taken.set(source, n);
-      book.doors.arrived(envelope);
+      if (!isPart(envelope, 0)) book.doors.arrived(envelope);
       coverage.hit("relay accepted");
       return;
     }
@@ -348,7 +377,9 @@ export class Ledger {
       const message = sentMessageAt(frame, at);
       if (kind === EFFECT_SHORT_REQUEST) coverage.hit("HTTP request shortened in the log");
       if (message !== undefined) {
-        const envelope = frame.subarray(message, message + frame.readUInt32LE(message));
+        const envelope = this.wholeOf(
+          frame.subarray(message, message + frame.readUInt32LE(message)),
+        );
         this.send(partition, book, envelope, frame[at + EFFECT_AT_FLAGS] === EFFECT_UNNUMBERED);
       } else if (kind === EFFECT_EMIT) {
         const text = noteIn(frame, at);
@@ -365,7 +396,8 @@ export class Ledger {
 
   private checkPlace(partition: number, position: number, token: string): void {
     const frame = this.ports.frame(partition, sequenceOf(position));
-    const found = tokenOf(frame, offsetOf(position));
+    const at = offsetOf(position);
+    const found = tokenOf(this.wholeOf(frame.subarray(at, at + frame.readUInt32LE(at))), 0);
     promise(found === token, () => `the turn of ${token} names the place of ${found}`);
   }
 
@@ -439,12 +471,16 @@ export class Ledger {
     }
     if (unnumbered || servedByNode(envelope, 0) !== undefined) return;
     this.bear(envelope);
+    if (!this.number(partition, book, envelope)) book.doors.arrived(envelope);
+  }
+
+  /** Records a message to another partition. Returns false if it stays in this one. */
+  private number(partition: number, book: Book, envelope: Buffer): boolean {
+    const parts = envelopeParts(envelope, 0);
     const hash = hashAddress(envelope, parts.receiver, parts.extensions - parts.receiver);
     const destination = partitionOf(hash, this.ports.partitions);
-    const sent = book.sent.get(destination);
-    if (destination === partition) book.doors.arrived(envelope);
-    else if (sent === undefined) book.sent.set(destination, [envelope]);
-    else sent.push(envelope);
+    if (destination !== partition) book.sent.getOrInsert(destination, []).push(envelope);
+    return destination !== partition;
   }
 
   private control({ actors }: Book, control: Control): void {

@@ -11,7 +11,7 @@ import type { SeededRandom } from "../../src/base/random.ts";
 import { EPHEMERAL } from "./agents.ts";
 import type { Coverage } from "./coverage.ts";
 import { EXIT_CORRECTNESS, SimFailure } from "./failure.ts";
-import type { Plan } from "./plan.ts";
+import { contentOf, type Plan } from "./plan.ts";
 
 /** Keys of the addresses of a server that repeats change nothing at, and of one that does something for each request. */
 export const SERVERS = ["reads", "pays"] as const;
@@ -80,10 +80,12 @@ export class Outside {
   }
 
   private serverOf(request: string): string | undefined {
-    if (!request.endsWith("}")) {
-      this.ports.failed(new SimFailure(EXIT_CORRECTNESS, `the request ${request} has no end`));
+    const [json = ""] = request.split("\n", 1);
+    const plan = json.endsWith("}") ? (JSON.parse(json) as Plan) : undefined;
+    if (plan === undefined || request !== contentOf(plan)) {
+      this.ports.failed(new SimFailure(EXIT_CORRECTNESS, `the request ${json} has no end`));
       return undefined;
     }
-    return (JSON.parse(request) as Plan).padding?.trimEnd();
+    return plan.padding?.trimEnd();
   }
 }

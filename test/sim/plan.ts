@@ -1,4 +1,5 @@
 /** The content of messages to scripted agents: operations that the agent runs. */
+import { promise } from "./failure.ts";
 import { FLAG_CANCEL } from "../../src/actors/message/envelope-codes.ts";
 import { AT_CORRELATION, envelopeFlags, envelopeParts } from "../../src/actors/message/envelope.ts";
 
@@ -40,6 +41,14 @@ export interface Plan {
   readonly place?: number;
   readonly ops: readonly Op[];
   readonly padding?: string;
+  /** Number of bytes after the JSON. They depend on their offset, so that a misplaced part is noticed. */
+  readonly bulk?: number;
+}
+
+const BULK = Array.from({ length: 100_000 }, (_, i) => `\n${i}`).join("");
+
+export function contentOf(plan: Plan): string {
+  return JSON.stringify(plan) + BULK.slice(0, plan.bulk ?? 0);
 }
 
 /** Prefix of the tokens of messages that cancel one or all handlers of an actor. These tokens are not unique. */
@@ -68,5 +77,9 @@ export function planOf(envelope: Buffer, offset: number): Plan {
   const { content, end } = envelopeParts(envelope, offset);
   // Only the content of a plan begins with a brace.
   if (end === content || envelope[content] !== 0x7b) return NO_PLAN;
-  return JSON.parse(envelope.toString("utf8", content, end).trimEnd()) as Plan;
+  const text = envelope.toString("utf8", content, end);
+  const [json] = text.split("\n", 1);
+  const plan = JSON.parse(json!.trimEnd()) as Plan;
+  promise(plan.bulk === undefined || text === contentOf(plan), () => `${json} has another content`);
+  return plan;
 }

@@ -168,7 +168,7 @@ export class ScriptedExecutor implements TurnExecutor {
       counter.nextSendNo = turn.sendNo;
       counter.freeBytes -= TURN_OVERHEAD_BYTES + batch.ring.cursor - ringFrom;
       batch.status[i] = open ? TURN_LEFT_OPEN : TURN_DONE;
-      if (open || this.turn.isDestroying) actor.stoppedInBatch = batch.number;
+      if (open || this.turn.isDestroying || batch.isLarge(i)) actor.stoppedInBatch = batch.number;
     } catch (thrown) {
       if (thrown instanceof ProcessCrash || thrown instanceof SimFailure) throw thrown;
       const code = thrown instanceof CaxtonError ? thrown.code : "AGENT_TRAPPED";
@@ -252,7 +252,7 @@ export class ScriptedExecutor implements TurnExecutor {
       -1,
       rootSeq,
     );
-    batch.ring.cursor = 0;
+    batch.ring.clear();
     turn.nowMs = replayed.nowMs;
     turn.random.reseed(replayed.seed);
     turn.replayState = replay.state;

@@ -104,7 +104,7 @@ export class SendStream {
       id: token,
       sender: "stream",
       receiver,
-      content: Buffer.from(JSON.stringify({ ...plan, place })),
+      content: Buffer.from(JSON.stringify({ ...plan, place, bulk: undefined })),
     });
     const partition = partitionOf(hashAddressText(receiver), swarm.partitions);
     const isUnlogged = receiver.startsWith(EPHEMERAL);

@@ -81,6 +81,8 @@ export interface Swarm {
   readonly hasDeletions: boolean;
   /** True if actors expire, and destroy themselves. */
   readonly hasEnds: boolean;
+  /** Whether agents and clients send contents that are logged in parts. */
+  readonly hasLarge: boolean;
   /** True if an operator reverts and forks actors. */
   readonly hasReverts: boolean;
   readonly appendMs: number;
@@ -116,6 +118,7 @@ export function pick<T>(random: SeededRandom, items: readonly T[]): T {
 }
 
 export function drawSwarm(seed: number): Swarm {
+  const hasLarge = seed % 11 === 6;
   const random = fork(seed, "swarm");
   const partitions = pick(random, [2, 4, 8]);
   const frameBytesMax = pick(random, [12_288, 24_576, 131_072]);
@@ -144,12 +147,15 @@ export function drawSwarm(seed: number): Swarm {
     hasNamespaces: Math.floor(seed / 10) % 10 === 2,
     hasQuotas: [5, 8].includes(Math.floor(seed / 5) % 20),
     hasEnds: seed % 7 === 3,
+    hasLarge,
     hasReverts: (seed + 6) % 100 < 10,
     hasDeletions: Math.floor(seed / 100) % 10 === 9,
     appendMs: pick(random, [0.2, 1, 5, 30]),
     limits: {
       messageBytesMax: 4096,
-      effectsBytesMax: 8192,
+      effectsBytesMax: hasLarge ? 1500 : 8192,
+      sentBytesMax: 0,
+      largeDeadLetterBytesMax: 0,
       fuelPerMessageMax: 1,
       interpretedFuelMax: 1,
       frameBytesMax,

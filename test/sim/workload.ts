@@ -63,7 +63,16 @@ export class Workload {
       this.poisonsLeft--;
       return { plan: { ops: [...this.ops(receiver, DEPTH_MAX), { op: "crash" }] }, poison: true };
     }
-    return { plan: { ops: this.ops(receiver, 0) }, poison: false };
+    return { plan: { ops: this.ops(receiver, 0), ...this.bulk() }, poison: false };
+  }
+
+  /** Makes some contents large, and a few of them longer than a part. */
+  private bulk(): Pick<Plan, "bulk"> {
+    const { random } = this;
+    if (!this.swarm.hasLarge || !random.chance(0.3)) return {};
+    return {
+      bulk: random.chance(0.25) ? 120_000 + random.below(400_000) : 1100 + random.below(7000),
+    };
   }
 
   private ops(self: string, depth: number): Op[] {
@@ -73,7 +82,7 @@ export class Workload {
     const count = depth >= DEPTH_MAX ? random.below(2) : random.below(4);
     for (let i = 0; i < count; i++) ops.push(...this.op(self, depth));
     if (random.chance(this.swarm.badHandlers)) ops.push({ op: pick(random, DEEDS) });
-    if (random.chance(0.6)) ops.push({ op: "reply", bytes: random.below(100) });
+    if (random.chance(0.6)) ops.push({ op: "reply", bytes: this.bulk().bulk ?? random.below(100) });
     return ops;
   }
 
@@ -83,13 +92,13 @@ export class Workload {
     const leaf = depth >= DEPTH_MAX;
     if (chance < 0.25 && !leaf) {
       const to = this.receiver();
-      return [{ op: "send", to, plan: { ops: this.ops(to, depth + 1) } }];
+      return [{ op: "send", to, plan: { ops: this.ops(to, depth + 1), ...this.bulk() } }];
     }
     if (chance < 0.45 && !leaf) return [this.ask(self, depth)];
     if (chance < 0.47) {
       const server = pick(random, SERVERS);
       const bytes = random.chance(0.3) ? WHOLE_REQUEST_BYTES_MAX : 0;
-      const plan: Plan = { ops: [], padding: server.padEnd(bytes) };
+      const plan: Plan = { ops: [], padding: server.padEnd(bytes), ...this.bulk() };
       const then = leaf ? [] : this.ops(self, depth + 1);
       return [{ op: "ask", to: `caxton/http/${server}`, ms: pick(random, [50, 5000]), plan, then }];
     }
@@ -123,7 +132,7 @@ export class Workload {
     const { random } = this;
     // Sends some asks to the actor itself. These asks can't be answered.
     const to = random.chance(0.1) ? self : this.receiver();
-    const plan: Plan = { ops: this.asked(self, to, depth) };
+    const plan: Plan = { ops: this.asked(self, to, depth), ...this.bulk() };
     const ms = pick(random, [20, 300, 2000]);
     return { op: "ask", to, ms, plan, then: this.ops(self, depth + 1) };
   }

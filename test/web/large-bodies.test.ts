@@ -1,4 +1,4 @@
-/** Bodies of requests that are larger than a message. */
+/** Bodies of requests that are larger than the agent's limit for a message. */
 import { createHash, createHmac, randomBytes } from "node:crypto";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { fixture as compiled } from "../agents/modules.ts";
@@ -7,7 +7,9 @@ import { ANY_ROUTE, fixture, KitNode, manifestOf } from "./kit-node.ts";
 
 const SECRET = "a secret of the test";
 const MB = 1_000_000;
-const node = new KitNode(["limits.receivingBytesMax=8388608"], { CAXTON_SECRET_KEY: SECRET });
+const node = new KitNode(["limits.receivingBytesMax=8388608", "limits.sentBytesMax=0"], {
+  CAXTON_SECRET_KEY: SECRET,
+});
 
 const CODE = `
 let handled = 0, last, ballast;

@@ -65,6 +65,7 @@ export {
   type AgentLimits,
   type AgentManifest,
   compileManifest,
+  withoutLargeContents,
   declaredAgent,
   FUEL_PER_MESSAGE,
   fuelBoundOf,

@@ -17,7 +17,8 @@ const NEEDS: Needs<AgentManifest> = {
   description: "always",
   durability: "always",
   reentrant: "always",
-  limits: "always",
+  limits: ({ sentBytesMax }) =>
+    sentBytesMax === undefined ? undefined : ["largeContents", "A limit for large contents"],
   attemptsMax: "always",
   backoff: "always",
   supervision: "always",

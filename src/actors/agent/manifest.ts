@@ -4,7 +4,9 @@
  */
 import * as z from "zod";
 import type { NodeLimits } from "../../base/config/config-schema.ts";
-import { type Finding, invalidManifest } from "../../base/errors.ts";
+import { smallContentBytesMax } from "../../base/config/message-limits.ts";
+import { namesLimit } from "../../base/config/named-limits.ts";
+import { type Finding, hasCode, invalidManifest } from "../../base/errors.ts";
 import { deepFreeze } from "../../base/config/schema.ts";
 import { count, shortName } from "../../base/config/setting-types.ts";
 import { DAY_MS, MIB } from "../../base/quantities/units.ts";
@@ -74,6 +76,10 @@ export interface AgentLimits {
   readonly mailboxBytesMax: number;
   readonly messageBytesMax: number;
   readonly effectsBytesMax: number;
+  /** Maximum size of the contents that one turn sends. If it is missing, they count as effects, and so fit into a frame. */
+  readonly sentBytesMax?: number;
+  /** Space beyond the default of `mailboxBytesMax`, for the large messages that are in flight when their senders are slowed down. */
+  readonly mailboxReserveBytes?: number;
   /** Maximum size of one actor's key-value state, including the keys. */
   readonly stateBytesMax: number;
   readonly timersMax: number;
@@ -113,6 +119,9 @@ const INTERPRETED_FUEL = 100_000_000_000;
  * times as much.
  */
 const FUEL_PER_MS = 5_000_000;
+
+const MAILBOX_BYTES = 64 * MIB;
+const MAILBOX_RESERVE_BYTES = 448 * MIB;
 
 const CONFIG_LENGTH_MAX = 64 * 1024;
 /** Maximum length of an actor's key in characters. The check of the whole address also limits the bytes. */
@@ -188,11 +197,17 @@ const limitsSchema = z
     mailboxBytesMax: count(
       1,
       4096 * MIB,
-      64 * MIB,
-      "Bytes of unhandled messages and open handlers of all actors of the agent in one partition. For messages from agents, only the unhandled ones count: durable senders wait at three quarters, and what still exceeds the limit becomes a dead letter.",
+      MAILBOX_BYTES,
+      `Bytes of unhandled messages and open handlers of all actors of the agent in one partition. For messages from agents, only the unhandled ones count: durable senders wait at three quarters, and what still exceeds the limit becomes a dead letter. If it is not set, that happens only ${MAILBOX_RESERVE_BYTES / MIB} MiB later.`,
     ),
     messageBytesMax: nodeBound("messageBytesMax", "Content of one message."),
     effectsBytesMax: nodeBound("effectsBytesMax", "Effects of one turn."),
+    sentBytesMax: z.int().min(0).optional().meta({
+      description:
+        "Contents of all messages and HTTP requests of one turn. With 0, they count as effects instead.",
+      defaultText: "the node's limits.sentBytesMax; 0 if effectsBytesMax is set",
+      valueText: "integer, 0 to the node's limits.sentBytesMax",
+    }),
     stateBytesMax: count(1, 256 * MIB, MIB, "Key-value state of one actor, keys and values."),
     timersMax: count(1, 100_000, 1000, "Timers set by one actor."),
     asksPendingMax: count(1, 100_000, 1000, "Asks of one actor that wait for a reply."),
@@ -321,7 +336,7 @@ export const manifestSchema = z.strictObject({
 
 type NodeBounds = Pick<
   NodeLimits,
-  "messageBytesMax" | "effectsBytesMax" | "manifestBytesMax" | FuelBound
+  "messageBytesMax" | "effectsBytesMax" | "sentBytesMax" | "manifestBytesMax" | FuelBound
 >;
 export type FuelBound = "fuelPerMessageMax" | "interpretedFuelMax";
 
@@ -349,8 +364,14 @@ export function compileManifest(text: string, node: NodeBounds, isScript = false
     throw invalidManifest({ at: "manifest", message });
   }
   const { metadata, spec } = parseManifest(text, manifestSchema);
-  const { fuelPerMessage, turnTimeoutMs, ...limits } = spec.limits;
-  const { messageBytesMax, effectsBytesMax } = limits;
+  const { fuelPerMessage, turnTimeoutMs, sentBytesMax: sent, ...limits } = spec.limits;
+  const { messageBytesMax, effectsBytesMax, mailboxBytesMax } = limits;
+  const sentBytesMax = sent ?? (effectsBytesMax === undefined ? node.sentBytesMax : 0);
+  const hasReserve = sentBytesMax > 0 && !namesLimit(text, "mailboxBytesMax");
+  const largestMessage =
+    sentBytesMax > 0
+      ? Math.min(node.messageBytesMax, sentBytesMax, mailboxBytesMax)
+      : smallContentBytesMax(node);
   const fuelBound = fuelBoundOf(spec, isScript);
   const { findings: flagFindings, ...flags } = compileFlags(spec.flags);
   const manifest: AgentManifest = {
@@ -360,9 +381,11 @@ export function compileManifest(text: string, node: NodeBounds, isScript = false
     limits: {
       ...limits,
       fuelPerMessage: fuelOf(fuelPerMessage, turnTimeoutMs, node, fuelBound),
-      messageBytesMax: messageBytesMax ?? node.messageBytesMax,
+      messageBytesMax: messageBytesMax ?? largestMessage,
       effectsBytesMax: effectsBytesMax ?? node.effectsBytesMax,
       callDepthMax: spec.limits.callDepthMax ?? (isScript ? SCRIPT_CALL_DEPTH_MAX : CALL_DEPTH_MAX),
+      ...(sentBytesMax > 0 && { sentBytesMax }),
+      ...(hasReserve && { mailboxReserveBytes: MAILBOX_RESERVE_BYTES }),
     },
   };
   const findings = [
@@ -376,6 +399,21 @@ export function compileManifest(text: string, node: NodeBounds, isScript = false
   ];
   if (findings.length > 0) throw invalidManifest(findings);
   return deepFreeze(manifest);
+}
+
+/** Returns the manifest as a release without large contents has compiled it, or undefined if it asks for them. `text` must be valid. */
+export function withoutLargeContents(
+  text: string,
+  node: NodeBounds,
+  isScript: boolean,
+): AgentManifest | undefined {
+  const earlier = { ...node, sentBytesMax: 0, messageBytesMax: smallContentBytesMax(node) };
+  try {
+    return compileManifest(text, earlier, isScript);
+  } catch (error) {
+    if (hasCode(error, "INVALID_MANIFEST")) return undefined;
+    throw error;
+  }
 }
 
 /**
@@ -399,13 +437,18 @@ function limitFindings(manifest: AgentManifest, node: NodeBounds, fuelBound: Fue
   const bounds = [
     ["messageBytesMax", "messageBytesMax"],
     ["effectsBytesMax", "effectsBytesMax"],
+    ["sentBytesMax", "sentBytesMax"],
     ["fuelPerMessage", fuelBound],
   ] as const;
   for (const [key, bound] of bounds) {
-    if (limits[key] > node[bound]) {
+    if ((limits[key] ?? 0) > node[bound]) {
       const message = `must be at most the node's limits.${bound} (${node[bound]}), found ${limits[key]}`;
       findings.push({ at: `spec.limits.${key}`, message });
     }
+  }
+  if (limits.sentBytesMax === undefined && limits.messageBytesMax > node.effectsBytesMax) {
+    const message = `must be at most ${node.effectsBytesMax} while sentBytesMax is 0, found ${limits.messageBytesMax}`;
+    if (findings.length === 0) findings.push({ at: "spec.limits.messageBytesMax", message });
   }
   if (limits.mailboxBytesMax < limits.messageBytesMax) {
     const message = `must be at least messageBytesMax (${limits.messageBytesMax}), found ${limits.mailboxBytesMax}`;

@@ -70,6 +70,8 @@ export interface HttpCall {
   readonly cancel: (ask: number) => void;
   /** Called at the end of a response in which a model has reported tokens. */
   readonly usedTokens?: ((tokens: number) => void) | undefined;
+  /** Size of a response that the agent takes in one message, if it can take large contents. */
+  readonly responseBytesMax?: number | undefined;
   /** Cancels the call, which then rejects with the reason of the signal. */
   readonly signal: AbortSignal;
 }
@@ -89,7 +91,7 @@ export interface HttpGatewayOptions {
   readonly config: EgressConfig;
   readonly rates: Rates;
   readonly secrets: Pick<SecretStore, "find" | "sharing">;
-  /** Returns the current limits.messageBytesMax. A response must fit into a message. */
+  /** Returns the size of a part of a response, which is logged without being cut again. */
   readonly messageBytesMax: () => number;
   readonly log: Logger;
   readonly onEnd?: (call: EndedHttpCall) => void;
@@ -273,7 +275,10 @@ export class HttpGateway {
 
   /** Completes a long request: prepends the parts of the body that the agent sent ahead of it. */
   #wholeRequest(call: HttpCall, request: HttpRequest): HttpRequest {
-    if (request.bodyId === undefined) return request;
+    if (request.bodyId === undefined) {
+      this.#requests.check(request.body.byteLength);
+      return request;
+    }
     if (call.mayHaveLeft) throw sentBefore(request);
     const body = Buffer.concat([...this.#requests.take(request.bodyId), request.body]);
     return { ...request, body };
@@ -301,7 +306,7 @@ export class HttpGateway {
       sharedSecrets: secrets.sharing.sharedWith(namespace),
       // Copies the body, because its whole underlying ArrayBuffer is transferred to the thread.
       request: { ...request, url: request.url.href, body: new Uint8Array(request.body) },
-      responseBytesMax: messageBytesMax(),
+      responseBytesMax: (request.parts === undefined && call.responseBytesMax) || messageBytesMax(),
       isRepeatable,
       attemptsLeft: config.attemptsMax - attemptNo,
     };

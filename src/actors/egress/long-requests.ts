@@ -38,10 +38,7 @@ export class LongRequests {
     const body: Body = id === undefined ? { parts: [], bytes: 0 } : this.#remove(id);
     body.parts.push(new Uint8Array(part));
     body.bytes += part.byteLength;
-    if (body.bytes > bodyBytesMax) {
-      const limit = `the ${bodyBytesMax} bytes of egress.requestBytesMax`;
-      throw new CaxtonError("HTTP_REQUEST_INVALID", `The request has more than ${limit}.`);
-    }
+    this.check(body.bytes);
     if (this.#bytes + body.bytes > BODIES_MAX * bodyBytesMax) {
       const message = "The node has no space for a long request now. It was not sent.";
       throw new CaxtonError("HTTP_CALL_FAILED", message);
@@ -51,6 +48,13 @@ export class LongRequests {
     this.#bodies.set(next, body);
     this.#bytes += body.bytes;
     return next;
+  }
+
+  /** Throws if a body of this size is too long. */
+  check(bytes: number): void {
+    if (bytes <= this.#options.bodyBytesMax) return;
+    const limit = `the ${this.#options.bodyBytesMax} bytes of egress.requestBytesMax`;
+    throw new CaxtonError("HTTP_REQUEST_INVALID", `The request has more than ${limit}.`);
   }
 
   /** Removes a body and returns its parts. Throws HTTP_CALL_FAILED if the node does not have it. */

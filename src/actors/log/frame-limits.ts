@@ -1,5 +1,5 @@
-import { ENTRY_RESERVE_BYTES } from "../../base/config/config.ts";
 import type { Config } from "../../base/config/config-schema.ts";
+import { ENTRY_RESERVE_BYTES } from "../../base/config/limit-bounds.ts";
 import { invalidConfig } from "../../base/errors.ts";
 
 /**

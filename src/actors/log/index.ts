@@ -58,3 +58,4 @@ export {
   tombstonesIn,
   TombstoneStore,
 } from "./tombstones.ts";
+export { readWhole } from "./read-parts.ts";

@@ -2,12 +2,12 @@
  * Stores the effects of turns as raw bytes. The host functions that a guest calls append entries. After the turn, the
  * partition reads these entries and copies them into the frame unchanged.
  *
- * Each worker has one preallocated buffer for effects.
+ * Each worker has one preallocated buffer for effects. A turn with large contents gets a larger one.
  * 1. Only the bytes before `cursor` are effects.
  * 2. Each entry begins with its length, which is a multiple of 4 bytes, and the padding at its end is zero. Therefore
  *    equal effects have equal bytes, and the digest can read whole words.
  */
-import { invariant } from "../../base/assert.ts";
+import { ownCopyOf } from "../../base/bytes.ts";
 import { EFFECTS_BYTES_MAX } from "../../base/config/limit-bounds.ts";
 
 export const EFFECT_SEND = 1;
@@ -80,28 +80,69 @@ function padded(bytes: number): number {
 }
 
 export class EffectRing {
-  readonly bytes: Buffer;
-  readonly view: DataView;
-  private readonly words: Int32Array;
+  /** `reserve` and `append` may replace `bytes` and `view`. */
+  bytes!: Buffer;
+  view!: DataView;
+  private words!: Int32Array;
+  private readonly preallocated: ArrayBuffer;
   cursor = 0;
 
-  /** The default fits any turn. The node's limits.effectsBytesMax might not: if that is lowered, deployed agents keep their higher limit. */
+  /** The default fits any turn without large contents. The node's limits.effectsBytesMax might not: if that is lowered, deployed agents keep their higher limit. */
   constructor(capacity: number = EFFECTS_BYTES_MAX) {
-    const buffer = new ArrayBuffer(padded(capacity));
+    this.use((this.preallocated = new ArrayBuffer(padded(capacity))));
+  }
+
+  /** 0 once the ring has grown, so that the turn with the large contents is the last one of its batch. */
+  get freeBytes(): number {
+    return this.hasGrown ? 0 : this.bytes.length - this.cursor;
+  }
+
+  private get hasGrown(): boolean {
+    return this.bytes.length !== this.preallocated.byteLength;
+  }
+
+  private use(buffer: ArrayBufferLike): void {
     this.bytes = Buffer.from(buffer);
     this.view = new DataView(buffer);
     this.words = new Int32Array(buffer);
   }
 
-  get freeBytes(): number {
-    return this.bytes.length - this.cursor;
+  private grow(end: number): void {
+    const { bytes, cursor } = this;
+    this.use(new ArrayBuffer(Math.max(end, 2 * bytes.length)));
+    bytes.copy(this.bytes, 0, 0, cursor);
+  }
+
+  /** Removes all effects. */
+  clear(): void {
+    this.cursor = 0;
+    if (this.hasGrown) this.use(this.preallocated);
+  }
+
+  /** Adds effects that another ring has given up with `take`. */
+  append(effects: Buffer): void {
+    const end = this.cursor + effects.length;
+    if (end > this.bytes.length && this.cursor + effects.byteOffset === 0) this.use(effects.buffer);
+    else {
+      if (end > this.bytes.length) this.grow(end);
+      this.bytes.set(effects, this.cursor);
+    }
+    this.cursor = end;
+  }
+
+  /** Returns the effects of a turn in memory that the ring won't use again. Large ones are not copied, and the ring is empty afterwards. */
+  take(from: number, to: number): Buffer {
+    if (to <= this.preallocated.byteLength) return ownCopyOf(this.bytes, from, to - from);
+    const effects = this.bytes.subarray(from, to);
+    this.clear();
+    return effects;
   }
 
   /** Reserves space for an entry and writes its header. Returns the offset of the entry. The caller writes the rest. */
   reserve(kind: number, short: number, number: number, bytes: number): number {
     const at = this.cursor;
     const end = at + padded(bytes);
-    invariant(end <= this.bytes.length, "the ring has space for a turn's effects");
+    if (end > this.bytes.length) this.grow(end);
     this.words[(end >> 2) - 1] = 0;
     this.view.setUint32(at, end - at, true);
     this.view.setUint32(at + 4, kind | (short << 16), true);

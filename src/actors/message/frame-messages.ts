@@ -2,6 +2,7 @@
 import { readFrameHeader } from "../../storage/frame-codec.ts";
 import { type EntryVisitor, IGNORED_ENTRIES, visitEntries } from "../../storage/frame-entries.ts";
 import { partitionOf } from "./address.ts";
+import { isPart } from "./content-parts.ts";
 import { sentMessageAt } from "./effects.ts";
 import { FLAG_CLIENT } from "./envelope-codes.ts";
 import { envelopeFlags, receiverHash } from "./envelope.ts";
@@ -9,7 +10,7 @@ import { servedByNode } from "./served-by-node.ts";
 
 /**
  * Returns the messages that the frame accepted, the messages that actors sent within the partition, and the replies to
- * clients.
+ * clients. A large message is returned as its stub.
  */
 export function committedMessages(
   frame: Buffer,
@@ -18,7 +19,7 @@ export function committedMessages(
 ): { offset: number; length: number }[] {
   const found: { offset: number; length: number }[] = [];
   const add = (bytes: Buffer, offset: number): void => {
-    found.push({ offset, length: bytes.readUInt32LE(offset) });
+    if (!isPart(bytes, offset)) found.push({ offset, length: bytes.readUInt32LE(offset) });
   };
   const addLocal = (bytes: Buffer, offset: number): void => {
     if (arrivesHere(bytes, offset, partition, partitions)) add(bytes, offset);

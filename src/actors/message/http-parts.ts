@@ -13,7 +13,7 @@
  *    the number of attempts that are left, a space and the Idempotency-Key. If the first read then fails with the fact
  *    "broken", the agent can send the request again with this key.
  *
- * Requests:
+ * Requests whose body exceeds BODY_BYTES_CONFIG:
  * 1. The agent asks the node to POST the first part of the body to BODY_URL. The reply has a URL in the header BODY_HEADER.
  * 2. The agent can POST more parts to this URL.
  * 3. The agent sends the actual request, with this URL in the header BODY_HEADER and with the rest of the body.
@@ -29,6 +29,8 @@ export const RESPONSE_URL = "caxton:response";
 export const REPEAT_HEADER = "caxton-repeat";
 export const BODY_HEADER = "caxton-body";
 export const BODY_URL = "caxton:request";
+/** Config key with the size of the largest body that one ask can have. It has no value if the agent can't send large contents. */
+export const BODY_BYTES_CONFIG = "caxton.bodyBytesMax";
 export const CALL_URL = "caxton:call";
 /** Request header that tells the node not to follow redirects, so that the agent gets the redirect response itself. */
 export const REDIRECT_HEADER = "caxton-redirect";

@@ -23,6 +23,7 @@ export {
 export type { AgentRefusal } from "./agent-refusal.ts";
 export { waitsForAsker } from "./ask-chain.ts";
 export { BinaryReader, BinaryWriter } from "./binary.ts";
+export { contentBytesOf, isPart, isStub } from "./content-parts.ts";
 export {
   EFFECT_ASK,
   EFFECT_AT_FLAGS,

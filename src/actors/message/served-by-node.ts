@@ -23,7 +23,11 @@ export function servedByNode(bytes: Buffer, offset: number): "http" | "event" | 
 /** Whether the reply whose envelope begins at `offset` is an HTTP response, or a part of one. */
 export function isHttpResponse(bytes: Buffer, offset: number): boolean {
   const { sender, receiver } = envelopeParts(bytes, offset);
-  return beginsWith(HTTP, bytes, sender, receiver);
+  return isHttpAddress(bytes, sender, receiver);
+}
+
+export function isHttpAddress(bytes: Buffer, from: number, to: number): boolean {
+  return beginsWith(HTTP, bytes, from, to);
 }
 
 function beginsWith(prefix: Buffer, bytes: Buffer, from: number, to: number): boolean {

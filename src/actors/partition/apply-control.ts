@@ -153,6 +153,8 @@ function skipLost(state: PartitionState, { received, sent, sendNoMin }: SkipLost
   for (const [source, n] of received) state.cursors.set(source, n);
   for (const [destination, n] of sent) state.outboxes.set(destination, Outbox.restored(n, []));
   state.nextSendNo = Math.max(state.nextSendNo, sendNoMin);
+  // Their stubs or aborts may be among the lost messages.
+  state.contents.incoming.clear();
 }
 
 function takeDeadLetter(

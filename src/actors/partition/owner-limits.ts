@@ -31,7 +31,11 @@ export class OwnerLimits {
   readonly #reported = new Set<string>();
   readonly #webhookReports = new Throttle(REPORT_EVERY_MS);
   /** The node's limits, raised to fit the dead letters present at opening, so that a takeover by a node with lower limits deletes none. */
-  deadLetterLimits: DeadLetterLimits = { deadLettersMax: Infinity, deadLetterBytesMax: Infinity };
+  deadLetterLimits: DeadLetterLimits = {
+    deadLettersMax: Infinity,
+    deadLetterBytesMax: Infinity,
+    largeDeadLetterBytesMax: 0,
+  };
 
   constructor(processor: PartitionProcessor) {
     this.#processor = processor;
@@ -42,10 +46,14 @@ export class OwnerLimits {
     const { state, ports } = this.#processor;
     // Raises the limits only with `loggedLimits`. An earlier release may have evicted the excess letters without logging it, and would skip their retries.
     const isLogged = supports(state.clusterVersion, "loggedLimits");
-    const { size, bytes } = isLogged ? state.deadLetters : { size: 0, bytes: 0 };
+    const { deadLetters } = state;
+    const [size, bytes] = isLogged
+      ? [deadLetters.size, deadLetters.countedBytes(ports.limits)]
+      : [0, 0];
     this.deadLetterLimits = {
       deadLettersMax: Math.max(ports.limits.deadLettersMax, size),
       deadLetterBytesMax: Math.max(ports.limits.deadLetterBytesMax, bytes),
+      largeDeadLetterBytesMax: ports.limits.largeDeadLetterBytesMax,
     };
     this.applySettings();
   }

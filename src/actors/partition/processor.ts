@@ -63,8 +63,6 @@ export interface PartitionPorts extends TurnPorts {
   /** Called when an agent has crashed the server too often. The node then suspends the agent in all partitions. */
   escalate(agent: string, reason: string): void;
   fetch(partition: number, part: BlobPart, done: (bytes: Buffer | undefined) => void): void;
-  /** Makes the worker's loop run another round. */
-  schedule(): void;
   /** Reports damaged data of sleeping actors, with the address of the actor that was wanted, if any. */
   damaged(address: string | undefined, damage: Unreadable): void;
   /** Whether the process has recently been short of memory. */

@@ -86,7 +86,7 @@ function remedyFor(limit: TurnLimit, { callDepthMax }: AgentLimits): string {
   if (limit === "fuelPerMessage")
     return `raise spec.limits.${limit} in the manifest, or turnTimeoutMs if that is set`;
   if (limit === "askChainMax") return `raise the node's limits.${limit}`;
-  if (limit === "messageBytesMax" || limit === "effectsBytesMax")
+  if (limit === "messageBytesMax" || limit === "effectsBytesMax" || limit === "sentBytesMax")
     return `raise spec.limits.${limit} if the manifest sets it, or else the node's limits.${limit}, and deploy again`;
   return `raise spec.limits.${limit} in the manifest`;
 }

@@ -275,7 +275,7 @@ export class WasmExecutor implements TurnExecutor {
       counter.nextSendNo = turn.sendNo;
       counter.freeBytes -= TURN_OVERHEAD_BYTES + batch.ring.cursor - ringFrom;
       batch.status[i] = open ? TURN_LEFT_OPEN : TURN_DONE;
-      if (open || turn.isDestroying) actor.stoppedInBatch = batch.number;
+      if (open || turn.isDestroying || batch.isLarge(i)) actor.stoppedInBatch = batch.number;
       if (turn.refusedGrowth !== undefined) batch.incidents.set(i, turn.refusedGrowth);
     } catch (thrown) {
       const failure = orHostFailure(() => this.explain(actor, thrown));
@@ -387,7 +387,7 @@ export class WasmExecutor implements TurnExecutor {
     const flags = envelopeFlags(bytes, 0);
     const message = new PendingMessage(seq, flags, bytes, 0, bytes.length, -1, rootSeq);
     const { handlers } = replay;
-    const from = (batch.ring.cursor = 0);
+    batch.ring.clear();
     turn.replayState = replay.state;
     if (actor.live === undefined) this.memories.makeSpace(revision);
     try {
@@ -402,15 +402,15 @@ export class WasmExecutor implements TurnExecutor {
       };
       const { fuelPerMessage } = revision.manifest.limits;
       const open = this.call(instance, message, counter, fuelPerMessage);
-      replayHandlers(handlers, message, open, batch.ring.bytes, from, batch.ring.cursor);
+      replayHandlers(handlers, message, open, batch.ring.bytes, 0, batch.ring.cursor);
       const isSame =
-        batch.ring.digest(from, batch.ring.cursor) === replayed.digest ||
+        batch.ring.digest(0, batch.ring.cursor) === replayed.digest ||
         digestInFrame2(batch.ring, replayed.nowMs) === replayed.digest;
       if (open !== replayed.open || !isSame) {
         return diverged(`the effects of message ${String(seq)} differ`);
       }
       if (actor.shortRequests === 0) return OK;
-      return { kind: "ok", effects: batch.ring.bytes.subarray(from, batch.ring.cursor) };
+      return { kind: "ok", effects: batch.ring.bytes.subarray(0, batch.ring.cursor) };
     } catch (thrown) {
       const { code, reason } = this.explain(actor, thrown);
       return diverged(`message ${String(seq)} fails in replay: ${code}: ${reason}`);

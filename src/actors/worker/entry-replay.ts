@@ -1,4 +1,5 @@
 /** Replays the log entries that an actor's turn index lists, one after the other. */
+import { invariant } from "../../base/assert.ts";
 import {
   isDeadLetter,
   readTurnEntry,
@@ -6,14 +7,10 @@ import {
   REPLAYED_ENTRY_BYTES,
 } from "../../storage/frame-entries.ts";
 import type { FrameRange } from "../../storage/index.ts";
+import { Assembly, isPart, isStub } from "../message/content-parts.ts";
 import { replayReplacement } from "../partition/replacement/replacement.ts";
 import type { Actor } from "../partition/state/actor.ts";
-import {
-  type IndexedTurn,
-  offsetOf,
-  sequenceOf,
-  type TurnIndex,
-} from "../partition/state/turn-index.ts";
+import { type IndexedTurn, rangeAt, type TurnIndex } from "../partition/state/turn-index.ts";
 import type { ReplayResult, TurnExecutor } from "../partition/turns/turn-batch.ts";
 
 const OK: ReplayResult = { kind: "ok" };
@@ -27,6 +24,8 @@ export class EntryReplay {
   readonly #idPrefix: Buffer;
   /** The parts of an upgrade's exported state that were read so far. A large state spans several log entries. */
   #stateParts: Buffer[] = [];
+  /** The parts so far of the next turn's large message. */
+  #assembly: Assembly | undefined;
 
   /** The caller must call the executor's `startReplay` before it passes the first entry to `run`. */
   constructor(executor: TurnExecutor, actor: Actor, idPrefix: Buffer) {
@@ -46,9 +45,16 @@ export class EntryReplay {
     }
     const upgrade = readUpgradeEntry(entry);
     if (upgrade === undefined) {
+      if (isPart(content, 0)) {
+        (this.#assembly ??= Assembly.for(content, 0)).add(content, 0);
+        return OK;
+      }
+      const message = isStub(content, 0) ? this.#assembly?.finish(content, 0) : content;
+      invariant(message !== undefined, "the index has all parts of a turn's message");
+      this.#assembly = undefined;
       const { revision, nowMs, seed, sendNoBase, digest, open, consumedSeq, rootSeq } =
         readTurnEntry(entry);
-      const [seq, message] = [consumedSeq, content];
+      const seq = consumedSeq;
       const turn = { revision, nowMs, seed, sendNoBase, digest, open, seq, rootSeq, message };
       return executor.replay(actor, turn);
     }
@@ -92,8 +98,4 @@ export function nextChunk(
     bytes += messageBytes;
   }
   return { ranges, to };
-}
-
-function rangeAt(position: number, length: number): FrameRange {
-  return { sequence: sequenceOf(position), offset: offsetOf(position), length };
 }

@@ -28,8 +28,9 @@ export class Relays {
     { outbound, accepted }: OpenFrame,
     frame: Buffer,
   ): void {
-    for (const { destination, n, offset, length } of outbound) {
-      if (n > 0 && !catchUp.isLive(destination))
+    for (const { destination, n, offset, length, whole } of outbound) {
+      if (whole !== undefined) this.send(processor.id, destination, n, whole, 0, whole.length);
+      else if (n > 0 && !catchUp.isLive(destination))
         catchUp.buffer(destination, n, frame, offset, length);
       else this.send(processor.id, destination, n, frame, offset, length);
     }

@@ -415,6 +415,7 @@ export class Shard {
       if (processor.tickInMs <= 0) processor.tick();
       intake.mailboxWaits.step();
       stream.step();
+      processor.mail.parts.step();
     }
     this.quotas.advance();
     this.shares.noteOverruns();

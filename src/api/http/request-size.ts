@@ -3,6 +3,8 @@
  * decoded, because decoding millions of small values takes many seconds.
  */
 import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
+import { asBuffer } from "../../base/bytes.ts";
+import { SMALL_MESSAGE_BYTES_MAX } from "../../base/config/limit-bounds.ts";
 import type { NodeLimits } from "../../base/config/config-schema.ts";
 import { CaxtonError, type ErrorCode } from "../../base/errors.ts";
 import type { LiveConfig } from "../../base/config/live-config.ts";
@@ -34,6 +36,10 @@ const BACKSLASH = 0x5c;
 const BEFORE_VALUES: ReadonlySet<number> = new Set([0x2c, 0x5b, 0x7b]);
 /** Factor by which text can grow in JSON, which can escape one character with six. */
 const JSON_TEXT_SHARE = 6;
+/** The same for a large content, which must be sent as base64 if it has many such characters. */
+const LARGE_JSON_TEXT_SHARE = 2;
+/** Maximum number of values in a content that is written as JSON. Parsing them takes some tenths of a second, during which no other call is served. */
+const CONTENT_VALUES_MAX = 2_000_000;
 
 export type Encoding = "protobuf" | "json";
 
@@ -74,18 +80,32 @@ export function checkRequestBytes(
 export function checkJsonValues(method: string, json: Uint8Array, config: LiveConfig): void {
   const { limits } = config.current;
   // Each value in the content of a message needs two bytes or more.
-  const valuesMax = FIELDS_MAX + (WITH_CODE.has(method) ? 0 : limits.messageBytesMax / 2);
+  const contentValuesMax = Math.min(limits.messageBytesMax / 2, CONTENT_VALUES_MAX);
+  const valuesMax = FIELDS_MAX + (WITH_CODE.has(method) ? 0 : contentValuesMax);
   if (json.length <= valuesMax) return;
   let values = 0;
-  let isInString = false;
   for (let at = 0; at < json.length; at++) {
     const byte = json[at]!;
-    if (byte === BACKSLASH) at++;
-    else if (byte === QUOTE) isInString = !isInString;
-    else if (!isInString && BEFORE_VALUES.has(byte) && ++values > valuesMax) {
+    if (byte === QUOTE) at = endOfString(asBuffer(json), at);
+    else if (BEFORE_VALUES.has(byte) && ++values > valuesMax) {
       throw tooManyValues(method, valuesMax, limits);
     }
   }
+}
+
+/** Returns the offset of the quote that ends the string which begins at `from`, or the length of `json`. */
+function endOfString(json: Buffer, from: number): number {
+  for (let at = json.indexOf(QUOTE, from + 1); at >= 0; at = json.indexOf(QUOTE, at + 1)) {
+    let backslashes = 0;
+    while (json[at - 1 - backslashes] === BACKSLASH) backslashes++;
+    if (backslashes % 2 === 0) return at;
+  }
+  return json.length;
+}
+
+function jsonContentBytesMax({ messageBytesMax }: NodeLimits): number {
+  const small = Math.min(messageBytesMax, SMALL_MESSAGE_BYTES_MAX);
+  return Math.max(small * JSON_TEXT_SHARE, messageBytesMax * LARGE_JSON_TEXT_SHARE);
 }
 
 /** Throws if a protobuf request has more fields than any valid request. Also throws if it is malformed. */
@@ -141,17 +161,14 @@ function limitOf(method: string, encoding: Encoding, limits: NodeLimits): SizeLi
   switch (method) {
     case "SendMessage":
     case "Ask": {
-      const { messageBytesMax } = limits;
       const bytesMax = isJson
-        ? messageBytesMax * JSON_TEXT_SHARE + SMALL_BYTES
-        : messageBytesMax + FIELDS_BYTES;
+        ? jsonContentBytesMax(limits) + SMALL_BYTES
+        : limits.messageBytesMax + FIELDS_BYTES;
       return { bytesMax, code: "MESSAGE_TOO_LARGE" };
     }
     case "BatchMessages":
     case "ExchangeMessages": {
-      const bytesMax = isJson
-        ? limits.messageBytesMax * JSON_TEXT_SHARE + FIELDS_BYTES
-        : batchBytesMax(limits);
+      const bytesMax = isJson ? jsonContentBytesMax(limits) + FIELDS_BYTES : batchBytesMax(limits);
       return { bytesMax, code: "REQUEST_TOO_LARGE" };
     }
     default:

@@ -2,11 +2,13 @@
 import type { JsMsg } from "@nats-io/jetstream";
 import { OLD_WORK_HEADER, unescapeAddress } from "../../actors/message/index.ts";
 import type { SendInput } from "../../actors/contract/index.ts";
+import { smallContentBytesMax } from "../../base/config/message-limits.ts";
 import { asCaxtonError, type CaxtonError } from "../../base/errors.ts";
 import { addressOf, sendSubjectOf } from "../../base/nats/subjects.ts";
 import { ANONYMOUS } from "../auth/caller.ts";
 import type { ApiContext } from "../request.ts";
 import { sendInput } from "../service/message-service.ts";
+import { checkMessage } from "../service/validate.ts";
 import type { ClientAccess, ClientMessage } from "./client-access.ts";
 import { isRefusal } from "./dead-letters.ts";
 import { headersIn, messageOf } from "./envelope-headers.ts";
@@ -44,6 +46,7 @@ export function admitSend(
     const receiver = unescapeAddress(addressOf(sent.subject));
     const headers = headersIn(sent);
     const message = messageOf({ receiver, content: sent.data, headers }, id);
+    checkMessage(message, smallContentBytesMax(api.config.current.limits));
     // The message of a user has passed the pipeline before it was stored.
     user = proofs.senderOf(sendSubjectOf(sent.subject), headers, sent.data);
     if (user === undefined) {

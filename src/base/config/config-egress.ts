@@ -126,8 +126,8 @@ export const egressSchema = z
     requestBytesMax: count(
       MIB,
       1024 * MIB,
-      16 * MIB,
-      "Size of the body of a request. The node has space for eight such bodies of agents in TypeScript.",
+      32 * MIB,
+      "Size of the body of a request. The node has space for eight bodies that exceed their agent's messageBytesMax.",
     ),
     attemptsMax: count(
       1,

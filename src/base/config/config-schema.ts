@@ -14,6 +14,7 @@ import { retentionSchema, snapshotsSchema } from "./config-retention.ts";
 import { scriptLimits } from "./config-scripts.ts";
 import { type TlsConfig, tlsSchema } from "./config-tls.ts";
 import { EFFECTS_BYTES_MAX, FRAME_BYTES_MAX } from "./limit-bounds.ts";
+import { MESSAGE_LIMITS, SMALL_CONTENT_BYTES } from "./message-limits.ts";
 import { count, filePath, RELOADABLE } from "./setting-types.ts";
 
 export const PARTITIONS_MAX = 256;
@@ -141,8 +142,36 @@ const limitsSchema = z
         defaultText:
           "half of limits.memoryBytesMax, after subtracting what the process itself needs",
       }),
-    messageBytesMax: count(1, MIB, 256 * KIB, "Size of a message's content.", RELOADABLE),
-    effectsBytesMax: count(1, EFFECTS_BYTES_MAX, 512 * KIB, "Size of the effects of one turn."),
+    messageBytesMax: z
+      .int()
+      .min(1)
+      .max(48 * MIB)
+      .optional()
+      .meta({
+        description: "Size of a message's content.",
+        defaultText: `${MESSAGE_LIMITS.messageBytesMax}; ${SMALL_CONTENT_BYTES} if limits.sentBytesMax is 0`,
+        ...RELOADABLE,
+      }),
+    effectsBytesMax: z
+      .int()
+      .min(1)
+      .max(EFFECTS_BYTES_MAX)
+      .optional()
+      .meta({
+        description:
+          "Size of the effects of one turn. A message counts with only its first bytes, unless limits.sentBytesMax is 0.",
+        defaultText: String(MESSAGE_LIMITS.effectsBytesMax),
+      }),
+    sentBytesMax: z
+      .int()
+      .min(0)
+      .max(GIB)
+      .optional()
+      .meta({
+        description:
+          "Size of the contents of all messages and HTTP requests of one turn. With 0, they count as effects instead.",
+        defaultText: `${MESSAGE_LIMITS.sentBytesMax}; 0 if limits.effectsBytesMax is set`,
+      }),
     fuelPerMessageMax: fuelBound(
       String(FUEL_BOUNDS.fuelPerMessageMax),
       "Highest fuelPerMessage that a compiled or ephemeral agent may set. The default lasts for some seconds. Some turns of such agents delay all other actors of their worker.",
@@ -189,7 +218,7 @@ const limitsSchema = z
       MIB,
       4 * GIB,
       64 * MIB,
-      "Size of client messages that are accepted but not yet in the log, per worker.",
+      "Size of client messages that have no answer yet, per worker. Messages above 1 MiB are counted separately, and may take limits.sentBytesMax if that is more.",
     ),
     subscriberBytesMax: count(
       64 * KIB,
@@ -259,6 +288,16 @@ const limitsSchema = z
       32 * MIB,
       "Size of the dead letters kept per partition. A partition that opens with more keeps that much.",
     ),
+    largeDeadLetterBytesMax: z
+      .int()
+      .min(0)
+      .max(GIB)
+      .optional()
+      .meta({
+        description:
+          "Further space per partition for dead letters above 1 MiB, so that they don't replace the small ones.",
+        defaultText: `${MESSAGE_LIMITS.largeDeadLetterBytesMax}; 0 if limits.deadLetterBytesMax is set`,
+      }),
     outboxBytesMax: memoryShare(
       MIB,
       GIB,

@@ -17,6 +17,8 @@ import { CaxtonError, type Finding, invalidConfig, unreadableFile } from "../err
 import { memoryLimits } from "./memory-shares.ts";
 import { didYouMean, nearest } from "./nearest.ts";
 import { type Deprecation, warnOnce } from "../deprecations.ts";
+import { ENTRY_RESERVE_BYTES } from "./limit-bounds.ts";
+import { messageLimits } from "./message-limits.ts";
 import { withCurrentNames } from "./renamed-settings.ts";
 import { checkWith, deepFreeze, parseMapping, type Setting, settingsOf } from "./schema.ts";
 import { expandHome } from "./setting-types.ts";
@@ -174,6 +176,7 @@ function compileConfig(
       ...value.limits,
       fuelPerMessageMax: fuelPerMessageMax ?? FUEL_BOUNDS.fuelPerMessageMax,
       interpretedFuelMax: interpretedFuelMax ?? FUEL_BOUNDS.interpretedFuelMax,
+      ...messageLimits(value.limits),
       ...memoryLimits(value.limits, workers, value.partitions.count, hard.bytes),
     },
     snapshots: { ...value.snapshots, logBytesMax: value.snapshots.logBytesMax ?? logShare(value) },
@@ -223,12 +226,6 @@ function retainedShare({ storage }: z.output<typeof configSchema>): number {
   return Math.min(RETAINED_BYTES, Math.floor(storage.sizeBytesMax / 4));
 }
 
-/**
- * Space in a frame for the headers and other fields of a message, in addition to its content or the effects of its
- * turn.
- */
-export const ENTRY_RESERVE_BYTES = 128 * 1024;
-
 const LISTENERS = ["grpc", "rest", "http"] as const;
 
 function conflictsIn(config: Config): Finding[] {
@@ -239,8 +236,9 @@ function conflictsIn(config: Config): Finding[] {
     const message = `must be at least ${space} below limits.frameBytesMax (${String(limits.frameBytesMax)}), found ${String(limits.effectsBytesMax)}`;
     findings.push({ at: "limits.effectsBytesMax", message });
   }
-  if (limits.messageBytesMax > limits.effectsBytesMax) {
-    const message = `must be at most limits.effectsBytesMax (${String(limits.effectsBytesMax)}), found ${String(limits.messageBytesMax)}`;
+  const bound = limits.sentBytesMax > limits.effectsBytesMax ? "sentBytesMax" : "effectsBytesMax";
+  if (limits.messageBytesMax > limits[bound]) {
+    const message = `must be at most limits.${bound} (${limits[bound]}), found ${limits.messageBytesMax}`;
     findings.push({ at: "limits.messageBytesMax", message });
   }
   if (workers.count > partitions.count) {

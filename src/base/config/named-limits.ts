@@ -8,6 +8,10 @@ function writtenLimits(manifest: string): Record<string, unknown> {
   return (spec as { limits?: Record<string, unknown> } | undefined)?.limits ?? {};
 }
 
+export function namesLimit(manifest: string, key: string): boolean {
+  return writtenLimits(manifest)[key] !== undefined;
+}
+
 /** Returns whether the manifest leaves memory and fuel to the node. */
 export function unnamedLimits(manifest: string): Record<"choosesMemory" | "choosesFuel", boolean> {
   const { memoryPagesMax, fuelPerMessage, turnTimeoutMs } = writtenLimits(manifest);

@@ -17,7 +17,12 @@ import {
 } from "../languages/python-library.ts";
 import { compileTypeScript } from "../languages/typescript.ts";
 import { readQuickJs, type RewrittenModule } from "../../actors/wasm/index.ts";
-import { chooseLimits, defaultPagesOf, type LimitChoice } from "./chosen-limits.ts";
+import {
+  chooseLimits,
+  defaultPagesOf,
+  type LimitChoice,
+  withChosenLimits,
+} from "./chosen-limits.ts";
 import { type AgentProgram, type DeployedCode, deployPipeline } from "./pipeline.ts";
 import { keepInterpreter } from "./static-stage.ts";
 
@@ -91,8 +96,9 @@ export async function build(request: BuildRequest): Promise<BuildOutcome> {
   const hasData = files !== undefined && files.data.size > 0;
   const sourceSha256 = hasData ? hash("sha256", codeSha256 + hashOfFiles(files.data)) : codeSha256;
   const withoutLibrary = files ? hashesWithoutLibrary(request.source, files, codeSha256) : [];
+  const hashes = [sourceSha256, ...withoutLibrary];
   const { fuelPerMessage, ...topLevel } = request.choice
-    ? chooseLimits(request.choice, manifest.limits, limits, [sourceSha256, ...withoutLibrary])
+    ? chooseLimits(request.choice, manifest.limits, limits, hashes)
     : { fuelPerMessage: manifest.limits.fuelPerMessage };
   const library = files && new LibraryDraft(files, module, request.library?.earlier);
   const outcome = deployPipeline(
@@ -113,7 +119,12 @@ export async function build(request: BuildRequest): Promise<BuildOutcome> {
   const code = { ...outcome.code, library: library?.finish() };
   const built = { original, code, sourceSha256, bundles, withoutLibrary };
   const { stages, memoryPagesMax } = outcome;
-  const chosen = { ...manifest, limits: { ...manifest.limits, memoryPagesMax, fuelPerMessage } };
+  const chosen = withChosenLimits(
+    request.choice,
+    manifest,
+    { memoryPagesMax, fuelPerMessage },
+    hashes,
+  );
   return { kind: "built", built, stages, manifest: chosen };
 }
 

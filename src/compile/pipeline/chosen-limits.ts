@@ -1,5 +1,5 @@
 /**
- * Chooses the memory and fuel of a program in TypeScript or Python whose manifest sets none. A source that is already deployed keeps the
+ * Chooses the limits that a manifest leaves open and that depend on the upload. A source that is already deployed keeps the
  * defaults of an earlier release, because other limits would make a new version.
  */
 import {
@@ -25,6 +25,8 @@ export interface LimitChoice {
     readonly sourceSha256?: string;
     readonly manifest: AgentManifest;
   }[];
+  /** The manifest as a release without large contents has compiled it. */
+  readonly earlier?: AgentManifest | undefined;
 }
 
 /** A smaller node does not lower the limit that a larger one has chosen. */
@@ -40,6 +42,31 @@ export function defaultPagesOf({ deployed = [] }: LimitChoice, node: NodeLimits)
   );
 }
 
+function deployedWith(
+  { deployed = [] }: LimitChoice,
+  sourceSha256s: readonly string[],
+): AgentManifest | undefined {
+  return deployed.findLast(
+    ({ sourceSha256: known }) => known === undefined || sourceSha256s.includes(known),
+  )?.manifest;
+}
+
+/** Returns the manifest with the chosen memory and fuel. It stays without large contents if nothing else differs from the deployed one. */
+export function withChosenLimits(
+  choice: LimitChoice | undefined,
+  manifest: AgentManifest,
+  chosen: Pick<AgentLimits, "memoryPagesMax" | "fuelPerMessage">,
+  sourceSha256s: readonly string[],
+): AgentManifest {
+  const complete = (open: AgentManifest): AgentManifest => ({
+    ...open,
+    limits: { ...open.limits, ...chosen },
+  });
+  if (choice?.earlier === undefined) return complete(manifest);
+  const [earlier, deployed] = [complete(choice.earlier), deployedWith(choice, sourceSha256s)];
+  return JSON.stringify(earlier) === JSON.stringify(deployed) ? earlier : complete(manifest);
+}
+
 /** `limits` are the manifest's, and `sourceSha256s` the hashes that any release would have stored for the upload. */
 export function chooseLimits(
   choice: LimitChoice,
@@ -47,10 +74,8 @@ export function chooseLimits(
   node: NodeLimits,
   sourceSha256s: readonly string[],
 ): TopLevelLimits & Pick<AgentLimits, "fuelPerMessage"> {
-  const { choosesMemory, choosesFuel, deployed = [] } = choice;
-  const same = deployed.findLast(
-    ({ sourceSha256: known }) => known === undefined || sourceSha256s.includes(known),
-  )?.manifest.limits;
+  const { choosesMemory, choosesFuel } = choice;
+  const same = deployedWith(choice, sourceSha256s)?.limits;
   const keepsFuel = choosesFuel && same?.fuelPerMessage === FUEL_PER_MESSAGE;
   const keepsMemory = same?.memoryPagesMax === limits.memoryPagesMax;
   return {

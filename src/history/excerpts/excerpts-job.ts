@@ -224,10 +224,12 @@ class NamespaceSplitter {
   }
 
   /** Notes a handled message for copying if it is older than the checkpoint. A message below `logFloor` needs no copy, because it was logged again. */
-  #noteOlder({ olderRanges }: PartBuilder, { logPosition, length }: PendingMessage): void {
-    const sequence = sequenceOf(logPosition);
-    if (sequence > this.#request.start.stateFrameNo || sequence < this.#recovery.state.logFloor)
-      return;
-    olderRanges.push({ sequence, offset: offsetOf(logPosition), length });
+  #noteOlder({ olderRanges }: PartBuilder, message: PendingMessage): void {
+    const own = { position: message.logPosition, length: message.loggedLength };
+    for (const { position, length } of [...message.parts, own]) {
+      const sequence = sequenceOf(position);
+      if (sequence <= this.#request.start.stateFrameNo && sequence >= this.#recovery.state.logFloor)
+        olderRanges.push({ sequence, offset: offsetOf(position), length });
+    }
   }
 }

@@ -39,8 +39,16 @@ export function rulesEntryOf(state: PartitionState, namespace: string): Buffer {
   return writer.finish();
 }
 
-/** Returns a checkpoint of only this namespace. The encoding is deterministic: equal state gives equal bytes. */
-export function checkpointOf(state: PartitionState, namespace: string, time: LoggedTime): Buffer {
+/**
+ * Returns a checkpoint of only this namespace. The encoding is deterministic: equal state gives equal bytes. `hasParts` adds the large contents
+ * that are arriving. An excerpt keeps them even if their message is refused, so they can't be compared.
+ */
+export function checkpointOf(
+  state: PartitionState,
+  namespace: string,
+  time: LoggedTime,
+  hasParts = false,
+): Buffer {
   const part = new PartitionState({ id: state.id, partitions: state.partitions, incarnation: 0 });
   part.clusterVersion = state.clusterVersion;
   part.settings = state.settings;
@@ -60,6 +68,9 @@ export function checkpointOf(state: PartitionState, namespace: string, time: Log
     if (isUnwanted(each) || receiverNamespace(message.bytes, message.offset) !== namespace)
       continue;
     part.restoreUndelivered(message, code);
+  }
+  for (const [id, incoming] of hasParts ? state.contents.incoming : []) {
+    if (namespaceOf(incoming.receiver) === namespace) part.contents.incoming.set(id, incoming);
   }
   const noLog = { lastFrameNo: 0, lastCrc: 0, epoch: 0 };
   return writeCheckpoint(part, noLog, actorsOf(state, namespace)).content.copy(Infinity)!;

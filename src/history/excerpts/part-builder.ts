@@ -37,7 +37,7 @@ export class PartBuilder {
     this.#ports = ports;
     this.#whole = whole;
     this.#namespace = namespace;
-    this.#first = checkpointOf(whole, namespace, whole.time);
+    this.#first = checkpointOf(whole, namespace, whole.time, true);
     this.#hasState = hasState;
     for (const actor of hasState ? actorsOf(whole, namespace) : []) {
       this.#noteMemory(actor);

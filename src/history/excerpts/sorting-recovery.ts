@@ -1,7 +1,7 @@
 /** A partition recovery that also reports which namespaces each log entry concerns. */
 import type { UpgradeFields } from "../../storage/frame-codec.ts";
 import type { EntryCursor } from "../../storage/frame-entries.ts";
-import { namespaceOf } from "../../actors/message/index.ts";
+import { isPart, namespaceOf } from "../../actors/message/index.ts";
 import {
   type Control,
   decodeControl,
@@ -47,9 +47,11 @@ export class SortingRecovery extends PartitionRecovery {
     flags: number,
   ): Delivery {
     const delivery = super.deliver(frame, offset, length, flags);
-    const seq = delivery.kind === "discarded" ? 0 : delivery.message.seq;
     const envelope = frame.subarray(offset, offset + length);
-    const receiver = this.#receiverOf(delivery);
+    // A part takes no `seq`. It gets the next one, because 0 would say that the excerpt must skip it.
+    const [seq, receiver] = isPart(frame, offset)
+      ? [this.state.lastSeq + 1, receiverNamespace(frame, offset)]
+      : [delivery.kind === "discarded" ? 0 : delivery.message.seq, this.#receiverOf(delivery)];
     this.#entry.deliveries.push({ receiver, seq, flags, offset, envelope });
     return delivery;
   }

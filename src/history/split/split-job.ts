@@ -3,6 +3,7 @@ import { hash } from "node:crypto";
 import { CaxtonError, type Finding, hasCode } from "../../base/errors.ts";
 import { groupPartitionFindings } from "../../actors/agent/index.ts";
 import type { StreamPosition } from "../../actors/contract/index.ts";
+import { readWhole } from "../../actors/log/index.ts";
 import { plainAddress, shortenRequests } from "../../actors/message/index.ts";
 import {
   type Actor,
@@ -105,6 +106,7 @@ export async function* split(past: Past, request: SplitJobRequest): AsyncGenerat
   const { state } = cursor;
   const snapshots = new Snapshots(past, cursor);
   const obstacles = await takeSnapshots(snapshots, state);
+  await state.clients.loadReplies((stub) => readWhole(past.ports.source.log, state.id, stub));
   const items: SplitItem[] = [];
   const store = (content: Buffer): string => {
     items.push({ kind: "blob", content });

@@ -30,6 +30,7 @@ import type { Deletions, ScannedFrame } from "../../actors/log/index.ts";
 import {
   arrivesHere,
   AT_CORRELATION,
+  contentBytesOf,
   decodeMessage,
   effectOffsets,
   envelopeFlags,
@@ -38,6 +39,8 @@ import {
   findHeader,
   FLAG_REPLY,
   idOf,
+  isPart,
+  isStub,
   type Message,
   plainAddress,
   sentMessageAt,
@@ -125,6 +128,7 @@ export class MessageTrace {
       this.turn(turn, frame, from, to);
     },
     systemSend: (_sendNo, frame, offset) => {
+      if (isPart(frame, offset)) return;
       const { inReplyTo = "", id, sender, receiver } = decodeMessage(frame, offset);
       const answered = identityOf({ id: inReplyTo, sender: receiver, receiver: sender });
       if (this.identities.has(answered)) this.causes.set(id, inReplyTo);
@@ -202,6 +206,7 @@ export class MessageTrace {
   }
 
   private arrive(frame: Buffer, offset: number, key: string): void {
+    if (isPart(frame, offset)) return;
     const causeId = this.causes.get(key);
     if (causeId === undefined && !this.isRoot(frame, offset, key)) return;
     const decoded = decodeMessage(frame, offset);
@@ -214,8 +219,8 @@ export class MessageTrace {
     this.identities.add(identityOf(decoded));
     this.remember(frame, offset, id);
     if (!isShown) return;
-    const contentBytes = decoded.content.length;
-    const isWhole = this.wholeBytes + contentBytes <= WHOLE_BYTES_MAX;
+    const contentBytes = contentBytesOf(frame, offset);
+    const isWhole = !isStub(frame, offset) && this.wholeBytes + contentBytes <= WHOLE_BYTES_MAX;
     if (isWhole) this.wholeBytes += contentBytes;
     // Copies the bytes, because posting a view to another thread would clone the whole frame behind it.
     const content = new Uint8Array(

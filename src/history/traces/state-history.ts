@@ -17,6 +17,7 @@ import {
   EFFECT_STATE_PUT,
   effectOffsets,
   envelopeParts,
+  isPart,
   keyedEffect,
   sentMessages,
 } from "../../actors/message/index.ts";
@@ -129,7 +130,7 @@ export class StateHistory {
   private addMessage(frame: Buffer, offset: number): void {
     const { receiver, extensions } = envelopeParts(frame, offset);
     const { address } = this;
-    if (extensions - receiver !== address.length) return;
+    if (extensions - receiver !== address.length || isPart(frame, offset)) return;
     if (address.compare(frame, receiver, extensions) !== 0) return;
     const { id: messageId, sender, performative } = decodeMessage(frame, offset);
     const position = logPosition(this.header!.frameNo, offset);

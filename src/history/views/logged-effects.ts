@@ -1,6 +1,7 @@
 /** Decodes the effects of a logged turn for traces and histories. */
 import type { TracedEffect, TracedEffectKind } from "../../actors/contract/index.ts";
 import {
+  contentBytesOf,
   EFFECT_ASK,
   EFFECT_AT_KIND,
   EFFECT_AT_NUMBER,
@@ -46,13 +47,13 @@ export function tracedEffect(bytes: Buffer, at: number): TracedEffect | undefine
   if (kind === "destroy") return { kind, name: "", bytes: 0 };
   const message = sentMessageAt(bytes, at);
   if (message !== undefined) {
-    const { id, sender, receiver, extensions, content, end } = envelopeParts(bytes, message);
+    const { id, sender, receiver, extensions } = envelopeParts(bytes, message);
     const missing = code === EFFECT_SHORT_REQUEST ? bytes.readUInt32LE(at + EFFECT_AT_NUMBER) : 0;
     return {
       kind,
       name: bytes.toString("utf8", receiver, extensions),
       messageId: bytes.toString("utf8", id, sender),
-      bytes: end - content + missing,
+      bytes: contentBytesOf(bytes, message) + missing,
     };
   }
   if (code === EFFECT_TIMER_SET || code === EFFECT_TIMER_CANCEL) {

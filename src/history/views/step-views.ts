@@ -22,6 +22,7 @@ import {
   FLAG_TIMER,
   HTTP_CONTENT_TYPE,
   idOf,
+  isStub,
   keyedEffect,
   plainAddress,
   RESERVED_NAMESPACE,
@@ -171,7 +172,7 @@ export class StepViews {
       if (kind !== "ask" || servedByNode(bytes, envelope) !== "http")
         return { kind, name, message };
       const ask = Number(bytes.readBigUInt64LE(envelope + AT_CORRELATION));
-      const isCut = bytes[at + EFFECT_AT_KIND] === EFFECT_SHORT_REQUEST;
+      const isCut = bytes[at + EFFECT_AT_KIND] === EFFECT_SHORT_REQUEST || isStub(bytes, envelope);
       return { kind, name, request: this.#calls.request(ask, message.content, isCut) };
     }
     if (kind === "timer-cancel" || kind === "destroy") return { kind, name };

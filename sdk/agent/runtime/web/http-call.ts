@@ -1,6 +1,7 @@
 /** The messages with which `fetch` sends a request to the node and reads its response (see src/actors/message/http-parts.ts). */
 import { REQUEST } from "../../../../src/actors/message/envelope-codes.ts";
 import {
+  BODY_BYTES_CONFIG,
   BODY_HEADER,
   BODY_URL,
   isIdempotent,
@@ -54,8 +55,10 @@ const CALL_ENDED =
   "the call has ended with the handler for which it was made, and may have taken effect";
 const STATUS_AT = "HTTP/1.1 ".length;
 const STATUS_TEXT_AT = "HTTP/1.1 200 ".length;
-/** Bytes of a body that are sent in one message. The rest of limits.messageBytesMax is for the head. */
-const BODY_BYTES_MAX = 160 * 1024;
+/** Bytes of a body that are sent in one message if the agent can't send large contents. The rest of limits.messageBytesMax is for the head. */
+const SMALL_BODY_BYTES = 160 * 1024;
+
+const bodyBytesMax = (): number => Number(host.config(BODY_BYTES_CONFIG) ?? SMALL_BODY_BYTES);
 
 export interface HttpMessage {
   readonly status: number;
@@ -195,7 +198,7 @@ export class Call {
   }
 
   async #transfer({ line, lines, body }: OutgoingRequest): Promise<HttpMessage> {
-    const isShort = Array.isArray(body) && body.every(({ length }) => length <= BODY_BYTES_MAX);
+    const isShort = Array.isArray(body) && body.every(({ length }) => length <= bodyBytesMax());
     // Also waits if there is nothing to send yet, so that a program can abort the request right after the call.
     const { parts, bodyUrl } = await (isShort
       ? { parts: body as readonly Bytes[], bodyUrl: BODY_URL }
@@ -213,14 +216,15 @@ export class Call {
     let bodyUrl = BODY_URL;
     let parts: Bytes[] = [];
     let length = 0;
+    const bytesMax = bodyBytesMax();
     for await (const part of body) {
       parts.push(part);
       length += part.length;
-      if (length <= BODY_BYTES_MAX) continue;
+      if (length <= bytesMax) continue;
       let rest = whole(parts);
-      for (; rest.length > BODY_BYTES_MAX; rest = rest.subarray(BODY_BYTES_MAX)) {
+      for (; rest.length > bytesMax; rest = rest.subarray(bytesMax)) {
         const head = host.encode(`POST ${bodyUrl} HTTP/1.1\r\n\r\n`);
-        const stored = await this.send(joined([head, rest.subarray(0, BODY_BYTES_MAX)]));
+        const stored = await this.send(joined([head, rest.subarray(0, bytesMax)]));
         bodyUrl = stored.own[BODY_HEADER]!;
       }
       parts = [rest];

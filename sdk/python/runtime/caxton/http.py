@@ -4,6 +4,8 @@ import json as json_module
 import re
 from typing import Any
 
+import _caxton
+
 from . import codes
 from .draft import encoded, header_text
 from .errors import AskError, HandlerEnded
@@ -11,7 +13,7 @@ from .json_values import json_value
 
 _SERVER = re.compile(r"https?://([^/?@]{1,256})(?:[/?]|$)")
 _LINE_END = re.compile(r"[\r\n]")
-# What follows longer parts would not fit into a message.
+# The size of a body's parts if the agent can't send large contents.
 _PART_BYTES = 160 * 1024
 _BODY_URL = "caxton:request"
 
@@ -119,9 +121,10 @@ async def fetch(send, drop, url: str, method: str, headers: dict | None, body, j
 
     async def transfer() -> Response:
         body_url, rest = _BODY_URL, content
-        while len(rest) > _PART_BYTES:
-            stored = await exchange([f"POST {body_url} HTTP/1.1"], rest[:_PART_BYTES])
-            body_url, rest = stored.headers["caxton-body"], rest[_PART_BYTES:]
+        part_bytes = int(_caxton.config_get(b"caxton.bodyBytesMax") or _PART_BYTES)
+        while len(rest) > part_bytes:
+            stored = await exchange([f"POST {body_url} HTTP/1.1"], rest[:part_bytes])
+            body_url, rest = stored.headers["caxton-body"], rest[part_bytes:]
         # Nodes of earlier releases find this header only before all others.
         start = [] if body_url == _BODY_URL else [f"caxton-body: {body_url}"]
         return await exchange([lines[0], *start, *lines[1:], f"caxton-parts: {'yes' if stream else 'whole'}"], rest)

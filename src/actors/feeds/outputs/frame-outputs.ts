@@ -1,6 +1,7 @@
 /** Finds the outputs in a frame: messages to WebSockets, and the parts and ends of streamed responses. */
 import { readFrameHeader } from "../../../storage/frame-codec.ts";
 import { IGNORED_ENTRIES, visitEntries } from "../../../storage/frame-entries.ts";
+import { isPart } from "../../message/content-parts.ts";
 import { sentMessageAt } from "../../message/effects.ts";
 import { FLAG_CLIENT, FLAG_REPLY, TAG_IN_REPLY_TO } from "../../message/envelope-codes.ts";
 import { envelopeFlags, envelopeParts, findExtension, findHeader } from "../../message/envelope.ts";
@@ -10,7 +11,7 @@ import { logPosition } from "../../partition/state/turn-index.ts";
 export interface LoggedOutput {
   readonly actor: string;
   readonly position: number;
-  /** A copy, because the memory of a frame is reused. */
+  /** A copy, because the memory of a frame is reused. A stub for a large message. */
   readonly envelope: Uint8Array;
 }
 
@@ -24,11 +25,11 @@ export function outputsOf(frame: Buffer): LoggedOutput[] {
   const found: LoggedOutput[] = [];
   const add = (bytes: Buffer, offset: number): void => {
     if (!isOutput(bytes, offset)) return;
-    const { sender, receiver, end } = envelopeParts(bytes, offset);
+    const { sender, receiver } = envelopeParts(bytes, offset);
     found.push({
       actor: bytes.toString("latin1", sender, receiver),
       position: logPosition(header.frameNo, offset),
-      envelope: new Uint8Array(bytes.subarray(offset, end)),
+      envelope: new Uint8Array(bytes.subarray(offset, offset + bytes.readUInt32LE(offset))),
     });
   };
   visitEntries(frame, header, {
@@ -46,7 +47,7 @@ export function outputsOf(frame: Buffer): LoggedOutput[] {
 
 function isOutput(bytes: Buffer, offset: number): boolean {
   const flags = envelopeFlags(bytes, offset);
-  if ((flags & FLAG_CLIENT) === 0) return false;
+  if ((flags & FLAG_CLIENT) === 0 || isPart(bytes, offset)) return false;
   const { receiver, extensions, content } = envelopeParts(bytes, offset);
   const asked = findExtension(bytes, extensions, content, TAG_IN_REPLY_TO);
   // Replies and response parts never go to a WebSocket, even if the client that asked has given itself a socket's name.

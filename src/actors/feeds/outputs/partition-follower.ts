@@ -3,9 +3,10 @@
  *
  * Each reader is in one group:
  * - `live` gets outputs directly from the owner's answers to the long polls.
- * - `behind` needs outputs that the owner no longer buffers, and waits for a scan of the log.
+ * - `behind` needs outputs that the owner no longer buffers, or a large one, and waits for a scan of the log.
  * - A scan's group gets all readers that are behind when it starts, so the clients of a crashed node share one scan. Afterwards they are live.
  */
+import { asBuffer } from "../../../base/bytes.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { asCaxtonError, CaxtonError, ensureError, ERRORS } from "../../../base/errors.ts";
 import { pause, type Scheduler } from "../../../base/scheduler.ts";
@@ -13,6 +14,8 @@ import type { Log } from "../../../storage/index.ts";
 import type { TombstoneStore } from "../../log/tombstones.ts";
 import { scanInTimeOrder } from "../../log/log-scan.ts";
 import type { LogGap } from "../../log/read-log.ts";
+import { readWhole } from "../../log/read-parts.ts";
+import { isStub } from "../../message/content-parts.ts";
 import { sequenceOf } from "../../partition/state/turn-index.ts";
 import { endOfFrame, type LoggedOutput, outputsOf } from "./frame-outputs.ts";
 import { fail, type Member, positionOf, ReaderGroup } from "./reader-group.ts";
@@ -124,7 +127,11 @@ export class PartitionFollower {
     const fresh = outputs?.filter(({ position }) => position > live.position);
     if (fresh === undefined) for (const member of live.members) this.#behind.add(member);
     for (const scan of this.#scans) hold(scan, fresh);
-    for (const output of fresh ?? []) live.deliver(output);
+    for (const output of fresh ?? []) {
+      // The readers of a large message get it from a scan, so that no other reader waits until it is read.
+      if (isLarge(output)) for (const member of live.of(output.actor)) this.#behind.add(member);
+      else live.deliver(output);
+    }
     this.#frame = to;
     live.position = endOfFrame(to);
     this.#startScan();
@@ -174,7 +181,10 @@ export class PartitionFollower {
       failAll(lacking, new CaxtonError("RESUME_TOKEN_EXPIRED"));
     };
     for await (const { header, frame } of scanInTimeOrder(log, [{ partition, from, to }], expire)) {
-      for (const output of outputsOf(frame)) group.deliver(output);
+      for (const output of outputsOf(frame)) {
+        if (isLarge(output)) await this.#deliverLarge(group, output);
+        else group.deliver(output);
+      }
       group.position = endOfFrame(header.frameNo);
       if (group.isEmpty) return;
     }
@@ -182,6 +192,15 @@ export class PartitionFollower {
     for (const output of scan.held) group.deliver(output);
     group.position = this.#live.position;
     for (const member of group.members) if (member.group === group) this.#join(member);
+  }
+
+  async #deliverLarge(group: ReaderGroup, output: LoggedOutput): Promise<void> {
+    const { log, partition } = this.#ports;
+    const lacking = group.of(output.actor).filter((each) => positionOf(each) < output.position);
+    if (lacking.length === 0) return;
+    const envelope = await readWhole(log, partition, asBuffer(output.envelope));
+    if (envelope === undefined) failAll(lacking, new CaxtonError("RESUME_TOKEN_EXPIRED"));
+    else group.deliver({ ...output, envelope });
   }
 
   #notify(): void {
@@ -193,10 +212,15 @@ export class PartitionFollower {
 function hold(scan: Scan, outputs: readonly LoggedOutput[] | undefined): void {
   for (const output of outputs ?? []) {
     if (!scan.group.follows(output.actor)) continue;
+    if (isLarge(output)) scan.held = undefined;
     scan.held?.push(output);
     scan.heldBytes += output.envelope.length;
   }
   if (outputs === undefined || scan.heldBytes > HELD_BYTES_MAX) scan.held = undefined;
+}
+
+function isLarge({ envelope }: LoggedOutput): boolean {
+  return isStub(asBuffer(envelope), 0);
 }
 
 function failAll(members: readonly Member[], error: unknown): void {

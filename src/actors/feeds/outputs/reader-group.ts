@@ -1,5 +1,6 @@
 /** Readers that get the outputs of a partition from the same source: from its owner, or from one scan of its log. */
 import { asBuffer } from "../../../base/bytes.ts";
+import { SMALL_MESSAGE_BYTES_MAX } from "../../../base/config/limit-bounds.ts";
 import type { Output, OutputReader } from "../../contract/outputs.ts";
 import { decodeMessage } from "../../message/envelope.ts";
 import type { LoggedOutput } from "./frame-outputs.ts";
@@ -32,6 +33,10 @@ export class ReaderGroup {
     return [...this.#byActor.values()].flatMap((members) => [...members]);
   }
 
+  of(actor: string): Member[] {
+    return [...(this.#byActor.get(actor) ?? [])];
+  }
+
   follows(actor: string): boolean {
     return this.#byActor.has(actor);
   }
@@ -55,7 +60,7 @@ export class ReaderGroup {
     const textOf = (): string => this.#textOf(position);
     let text: string | undefined;
     const output: Output = {
-      message: decodeMessage(asBuffer(envelope), 0),
+      message: decodeMessage(asBuffer(envelope), 0, envelope.length > SMALL_MESSAGE_BYTES_MAX),
       get position() {
         return (text ??= textOf());
       },

@@ -10,12 +10,16 @@ import type { ScanRange } from "../../log/read-log.ts";
 import { committedMessages } from "../../message/frame-messages.ts";
 import type { FrameBacklog } from "./frame-backlog.ts";
 import type { LogCursor } from "./resume-token.ts";
-import type { MessageEvent, MessageSubscriber } from "../../contract/watch.ts";
+import {
+  deliverWhenRead,
+  type LoggedEvent,
+  type LoggedSubscriber,
+  stubAt,
+} from "./whole-messages.ts";
+import type { MessageEvent } from "../../contract/watch.ts";
 import type { PartitionFrames } from "../../pool/calls/message-feed.ts";
 import { decodeMessage } from "../../message/envelope.ts";
 
-/** A subscriber that reads nothing for this long is dropped, to free the memory of its scan. */
-const STALL_MS_MAX = 30_000;
 /** How long to wait for this node to receive frames that a subscriber has already seen on another node. */
 const LAG_MS_MAX = 2000;
 /** Number of buffered messages after which other work on the thread may run. */
@@ -40,7 +44,7 @@ export interface CatchUpPorts {
 
 /** Delivers the missed messages and advances `cursor`. Resolves when the subscriber is live or has left. */
 export async function catchUp(
-  subscriber: MessageSubscriber,
+  subscriber: LoggedSubscriber,
   cursor: LogCursor,
   ports: CatchUpPorts,
 ): Promise<void> {
@@ -83,7 +87,7 @@ export async function catchUp(
  * such a message is left to the next log scan. `scannedMs` has the time of each partition's last scanned frame, as a lower bound.
  */
 async function deliverBacklog(
-  subscriber: MessageSubscriber,
+  subscriber: LoggedSubscriber,
   cursor: LogCursor,
   scannedMs: ReadonlyMap<number, number>,
   ports: CatchUpPorts,
@@ -96,7 +100,7 @@ async function deliverBacklog(
     const earliest = { partition, frameNo, timeMs: scannedMs.get(partition) ?? 0 };
     for (const [event] of eventsOf(earliest, asBuffer(bytes), messages, cursor, ports)) {
       if (ports.tombstones.known.hides(event.message, earliest, logPosition(frameNo, 0))) return;
-      await deliver(subscriber, event, ports);
+      await deliverWhenRead(subscriber, event, () => ports.hasLeft());
     }
     count += messages.length;
     if (count < YIELD_MESSAGES) continue;
@@ -126,7 +130,7 @@ async function skipTo(frames: PartitionFrames, ports: CatchUpPorts): Promise<voi
  * all others, even before frames that were sealed earlier, because a cursor can point into only one frame.
  */
 async function finishFrame(
-  subscriber: MessageSubscriber,
+  subscriber: LoggedSubscriber,
   cursor: LogCursor,
   ranges: ScanRange[],
   ports: CatchUpPorts,
@@ -140,7 +144,7 @@ async function finishFrame(
 }
 
 async function deliverFrame(
-  subscriber: MessageSubscriber,
+  subscriber: LoggedSubscriber,
   cursor: LogCursor,
   { header, frame, previous }: ScannedFrame,
   ports: CatchUpPorts,
@@ -150,7 +154,7 @@ async function deliverFrame(
   const messages = committedMessages(frame, partition, ports.partitions);
   for (const [event, offset] of eventsOf(header, frame, messages, cursor, ports)) {
     if (ports.tombstones.known.hides(event.message, header, logPosition(frameNo, offset))) continue;
-    await deliver(subscriber, event, ports);
+    await deliverWhenRead(subscriber, event, () => ports.hasLeft());
   }
 }
 
@@ -161,30 +165,20 @@ function* eventsOf(
   messages: readonly { readonly offset: number }[],
   cursor: LogCursor,
   ports: CatchUpPorts,
-): Generator<readonly [event: MessageEvent, offset: number]> {
+): Generator<readonly [event: LoggedEvent, offset: number]> {
   if (cursor.partition !== partition) cursor.messages = 0;
   for (cursor.partition = partition; cursor.messages < messages.length; cursor.messages++) {
     const { offset } = messages[cursor.messages]!;
     const message = decodeMessage(bytes, offset);
     if (!ports.matches({ message })) continue;
     const resumeToken = ports.tokenOf({ ...cursor, messages: cursor.messages + 1 });
-    yield [{ message, partition, frame: frameNo, resumeToken }, offset];
+    yield [
+      { message, stub: stubAt(bytes, offset), partition, frame: frameNo, resumeToken },
+      offset,
+    ];
   }
   cursor.frames[partition] = frameNo;
   cursor.messages = 0;
-}
-
-async function deliver(
-  subscriber: MessageSubscriber,
-  event: MessageEvent,
-  ports: CatchUpPorts,
-): Promise<void> {
-  while (!ports.hasLeft() && !subscriber.deliver(event)) {
-    const stalled = wait(STALL_MS_MAX, "stalled" as const, { ref: false });
-    if ((await Promise.race([subscriber.drained(), stalled])) === "stalled") {
-      throw new CaxtonError("SUBSCRIBER_TOO_SLOW");
-    }
-  }
 }
 
 function expired(): CaxtonError {

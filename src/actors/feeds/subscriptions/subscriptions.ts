@@ -16,6 +16,12 @@ import { FrameBacklog } from "./frame-backlog.ts";
 import type { TombstoneStore } from "../../log/tombstones.ts";
 import { decodeResumeToken, encodeResumeToken } from "./resume-token.ts";
 import { Subscribers } from "./subscribers.ts";
+import {
+  type LoggedEvent,
+  type LoggedSubscriber,
+  stubAt,
+  WholeMessages,
+} from "./whole-messages.ts";
 import { partitionOfReceiver } from "../../message/address.ts";
 import { decodeMessage } from "../../message/envelope.ts";
 import type { MessageEvent, MessageFilter, MessageSubscriber } from "../../contract/watch.ts";
@@ -47,12 +53,12 @@ export interface SubscriptionPorts {
 
 export class Subscriptions implements FrameWatcher {
   private readonly ports: SubscriptionPorts;
-  private readonly subscribers = new Subscribers<MessageFilter, MessageEvent>({
+  private readonly subscribers = new Subscribers<MessageFilter, LoggedEvent>({
     prefixOf: ({ address = "", replies }) => replies?.actor ?? address.replace(/\/$/, ""),
     addressesOf: ({ message }) => [message.receiver, message.sender],
     matches,
   });
-  private readonly catchingUp = new Map<MessageSubscriber, FrameBacklog>();
+  private readonly catchingUp = new Map<LoggedSubscriber, FrameBacklog>();
   /** For each partition, the number of the newest published frame. Empty while there is no subscriber. */
   private readonly frames = new Map<number, number>();
   /** The newest durable frames when the watch began. */
@@ -67,15 +73,18 @@ export class Subscriptions implements FrameWatcher {
     this.ports = ports;
   }
 
-  add(subscriber: MessageSubscriber, resumeToken?: string): () => void {
-    if (resumeToken !== undefined) this.resume(subscriber, resumeToken);
-    else this.subscribers.add(subscriber);
-    this.observeWhileWatched();
-    return () => {
+  add(reader: MessageSubscriber, resumeToken?: string): () => void {
+    const leave = (): void => {
+      subscriber.hasLeft = true;
       this.subscribers.remove(subscriber);
       this.catchingUp.delete(subscriber);
       this.observeWhileWatched();
     };
+    const subscriber = new WholeMessages(reader, this.ports.log, leave);
+    if (resumeToken !== undefined) this.resume(subscriber, resumeToken);
+    else this.subscribers.add(subscriber);
+    this.observeWhileWatched();
+    return leave;
   }
 
   /**
@@ -103,7 +112,7 @@ export class Subscriptions implements FrameWatcher {
     }
   }
 
-  private resume(subscriber: MessageSubscriber, token: string): void {
+  private resume(subscriber: LoggedSubscriber, token: string): void {
     const { log, partitions, incarnation, tombstones } = this.ports;
     const cursor = decodeResumeToken(token, partitions, incarnation);
     if (this.catchingUp.size >= CATCHING_UP_MAX) {
@@ -176,6 +185,7 @@ export class Subscriptions implements FrameWatcher {
     messages.forEach(({ offset }, i) => {
       this.subscribers.publish({
         message: decodeMessage(bytes, offset),
+        stub: stubAt(bytes, offset),
         partition,
         frame,
         // A getter, so that the token is computed only if a subscriber gets the message.

@@ -8,14 +8,14 @@ import type { ReplayBase } from "../turns/turn-batch.ts";
 import { crc32 } from "node:zlib";
 import { BinaryReader } from "../../message/binary.ts";
 import type { BinaryWriter } from "../../message/binary.ts";
-import { Handler } from "../state/actor.ts";
+import { Handler, withoutLargeContent } from "../state/actor.ts";
+import { readParts, writeParts } from "../state/partial-contents.ts";
+import { TRIMMED_POSITION } from "../state/turn-index.ts";
 import type { Actor, PendingTimer } from "../state/actor.ts";
 
 const IMAGE_MAGIC = 0x32415843; // "CXA2"
 /** Images of the release 4974169, whose handlers have no position in the log. */
 const OLDER_IMAGE_MAGIC = 0x31415843; // "CXA1"
-/** A log position before all frames. A message with this position counts as trimmed, so it is written to the log again before it is handled. */
-const TRIMMED_POSITION = 0;
 const CHECKED_FROM = 8;
 
 export function writeActorImage(writer: BinaryWriter, actor: Actor, memory: Uint8Array): void {
@@ -25,7 +25,11 @@ export function writeActorImage(writer: BinaryWriter, actor: Actor, memory: Uint
   writer.u32(actor.revision.id);
   writer.block(memory);
   writeState(writer, actor.state);
-  writeHandlers(writer, actor.handlers.values());
+  const handlers = actor.handlers.values();
+  writeHandlers(
+    writer,
+    handlers.map(({ root, replied }) => ({ root: withoutLargeContent(root), replied })),
+  );
   checksum(crc32(writer.view(from + CHECKED_FROM, writer.length)));
 }
 
@@ -68,13 +72,16 @@ export function writeTimers(writer: BinaryWriter, timers: Iterable<StoredTimer>)
   });
 }
 
-export function writeHandlers(writer: BinaryWriter, handlers: Iterable<Handler>): void {
+export function writeHandlers(
+  writer: BinaryWriter,
+  handlers: Iterable<Pick<Handler, "root" | "replied">>,
+): void {
   writer.list(handlers, ({ root, replied }) => {
     writer.f64(root.seq);
     writer.u32(root.flags);
     writer.u8(replied ? 1 : 0);
     writer.f64(root.logPosition);
-    writer.block(root.envelope);
+    writer.constantBlock(root.envelope);
   });
 }
 
@@ -103,7 +110,10 @@ export function writeMessage(writer: BinaryWriter, message: PendingMessage): voi
   writer.f64(message.rootSeq);
   writer.u32(message.attempts);
   writer.u32(message.crashMarkers);
-  writer.block(message.bytes.subarray(message.offset, message.offset + message.length));
+  if (message.isAssembled) {
+    writer.constantBlock(message.bytes);
+    writeParts(writer, message.parts);
+  } else writer.block(message.bytes.subarray(message.offset, message.offset + message.length));
 }
 
 export function readMessage(reader: BinaryReader): PendingMessage {
@@ -113,6 +123,7 @@ export function readMessage(reader: BinaryReader): PendingMessage {
   const [attempts, crashMarkers] = [reader.u32(), reader.u32()];
   const bytes = Buffer.from(reader.block());
   const message = new PendingMessage(seq, flags, bytes, 0, bytes.length, logPosition, rootSeq);
+  if (message.isAssembled) message.parts = readParts(reader);
   message.isCleared = flags !== stored;
   message.attempts = attempts;
   message.crashMarkers = crashMarkers;

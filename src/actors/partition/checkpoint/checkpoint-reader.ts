@@ -36,7 +36,7 @@ import { readFlags } from "./flag-checkpoint.ts";
 /**
  * Oldest version that this version reads. Version 4 has no HTTP requests, version 5 has no schedules, version 6 has no
  * short requests, version 7 has no cluster version, version 8 has no rollouts, pins, restore points and flags,
- * version 9 has no namespaces, version 10 has no settings and receipts, and version 11 has no sleepers.
+ * version 9 has no namespaces, version 10 has no settings and receipts, version 11 has no sleepers, and version 12 has no partial contents.
  */
 export const VERSION_MIN = 4;
 
@@ -73,6 +73,7 @@ class CheckpointReader {
     if (this.version >= 10) this.namespaces();
     if (this.version >= 12) this.checkCount(reader.u32());
     if (this.version >= 12) readSleepers(reader, state, agents, () => this.readRevision());
+    if (this.version >= 13) state.contents.read(reader);
     if (this.version >= 11 && !reader.isAtEnd) this.receipts();
     reader.end();
     return log;

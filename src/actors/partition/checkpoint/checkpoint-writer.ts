@@ -21,11 +21,12 @@ import { isFull } from "../state/webhook-receipts.ts";
 import { writeFlags } from "./flag-checkpoint.ts";
 
 export const CHECKPOINT_MAGIC = 0x31504b43; // "CKP1"
-export const CHECKPOINT_VERSION = 12;
+export const CHECKPOINT_VERSION = 13;
 
 /** The checkpoint version for each cluster feature, newest first. With none of them, the version is 7 if an actor has a short request, else 6. */
 const VERSIONS = [
-  ["sleepers", CHECKPOINT_VERSION],
+  ["largeContents", CHECKPOINT_VERSION],
+  ["sleepers", 12],
   ["loggedLimits", 11],
   ["namespaces", 10],
   ["rollouts", 9],
@@ -93,6 +94,7 @@ class CheckpointWriter {
     }
     for (const outbox of state.outboxes.values()) this.surveyOutbox(outbox);
     this.surveySleepers();
+    this.surveyParts();
     this.counters();
     const packs = [...this.packs.keys()];
     writer.list(packs, ({ sha256, length }) => {
@@ -149,6 +151,7 @@ class CheckpointWriter {
       writer.u32(target.partitions);
       writeSleepers(writer, state.sleepers, agents, (of) => this.revision(of));
     }
+    if (this.has("largeContents")) state.contents.write(writer);
     if (this.has("webhookReceipts")) this.receipts();
     const { logFloor, oldestTurn, revisions } = this;
     return { content: writer.content(), logFloor, packs: this.packs, oldestTurn, revisions };
@@ -230,6 +233,12 @@ class CheckpointWriter {
     const { parts, unfinished } = sleepers.index;
     for (const pack of [...parts.map((part) => part.pack), ...unfinished])
       this.packs.set(pack, pack.length);
+  }
+
+  private surveyParts(): void {
+    const { contents, clients, time } = this.state;
+    const servedMs = Math.max(time.entryMs, time.elapsedMs) - time.pausedMs;
+    this.logFloor = Math.min(this.logFloor, contents.oldestFrame, clients.oldestFrame(servedMs));
   }
 
   private surveyOutbox(outbox: Outbox): void {
@@ -376,7 +385,7 @@ class CheckpointWriter {
     writer.f64(record.atMs);
     writer.latin1(record.code);
     writer.utf8(record.reason);
-    writer.block(record.envelope);
+    writer.constantBlock(record.envelope);
   }
 }
 

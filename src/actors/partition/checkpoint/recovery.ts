@@ -54,6 +54,7 @@ import { type Replacement, ReplacementParts } from "../replacement/replacement.t
 import { UPGRADE_FAILURE } from "../turns/upgrades.ts";
 import { type Delivery, type PartitionIdentity, PartitionState } from "../state/partition-state.ts";
 import { applyEffects } from "../turns/turn-effects.ts";
+import { isPart, isStub } from "../../message/content-parts.ts";
 import { FLAG_CLIENT } from "../../message/envelope-codes.ts";
 import { envelopeFlags, receiverHash } from "../../message/envelope.ts";
 import { EFFECT_AT_FLAGS, EFFECT_UNNUMBERED } from "../../message/effects.ts";
@@ -246,7 +247,8 @@ export class PartitionRecovery implements EntryVisitor {
     if (kind === SOURCE_STREAM) this.state.stream.done(n, source);
     if ((flags & ACCEPTED_DISCARDED) !== 0) return;
     if ((flags & ACCEPTED_REMEMBERED) !== 0 && this.state.local.keepsClientIds) {
-      const message = clientMessageOf(frame, offset, this.state);
+      const whole = isStub(frame, offset) ? this.state.contents.wholeOf(frame, offset) : undefined;
+      const message = clientMessageOf(whole?.envelope ?? frame, whole ? 0 : offset, this.state);
       this.state.rememberClient(message, this.state.servedMs, this.lastFrameNo);
     }
     this.deliver(frame, offset, length, flags);
@@ -301,7 +303,7 @@ export class PartitionRecovery implements EntryVisitor {
     invariant(actor !== undefined, "a turn is an actor's");
     this.consumed(message);
     const entry = this.position(from - TURN_OVERHEAD_BYTES);
-    actor.turns.add(entry, message.logPosition, message.length);
+    actor.turns.addHandled(entry, message);
     state.turnDone(actor, message, turn.nowMs);
     keepUndoneEvent(state, actor, message, turn.nowMs);
     actor.phase = actor.phase.kind === "quarantined" ? actor.phase : IDLE;
@@ -386,9 +388,13 @@ export class PartitionRecovery implements EntryVisitor {
 
   systemSend(sendNo: number, frame: Buffer, offset: number, length: number): void {
     this.state.nextSendNo = Math.max(this.state.nextSendNo, sendNo + 1);
+    const { contents } = this.state;
+    if (isPart(frame, offset)) contents.sent(frame, offset, this.position(offset));
     // A part of a streamed reply to a client is not routed to a partition. Only the subscribers of the log get it.
     if ((envelopeFlags(frame, offset) & FLAG_CLIENT) !== 0) return;
     this.route(frame, -1, offset, length, receiverHash(frame, offset));
+    // After a split, the messages that were in flight are system sends.
+    if (isStub(frame, offset)) contents.end(frame, offset);
   }
 
   moved(seq: number, frame: Buffer, offset: number, length: number): void {
@@ -396,7 +402,7 @@ export class PartitionRecovery implements EntryVisitor {
     this.skippedRetries?.moves(seq, frame.subarray(offset, offset + length), position);
     const { message } = this.pending(seq);
     this.skippedRetries?.forget(message);
-    message.logPosition = position;
+    this.state.moved(message, frame, offset, position);
   }
 
   /** Records the checkpoint that a log entry references. The entry does not change the state. */

@@ -16,6 +16,8 @@ export interface Outbound {
   readonly n: number;
   readonly offset: number;
   readonly length: number;
+  /** Sent in place of the stub at `offset`, to an ephemeral actor. */
+  readonly whole?: Buffer;
 }
 
 /** Bytes that the turns of one agent have written to a frame. */
@@ -39,6 +41,8 @@ export class OpenFrame {
   accepted = new Map<number, number>();
   /** Total size of the messages from other partitions in this frame. */
   relayedBytes = 0;
+  /** Size of the parts of large contents that this partition has written. */
+  partBytes = 0;
   /** Size of the entries that change no state. */
   neutralBytes = 0;
   hasEvents = false;
@@ -80,6 +84,7 @@ export class OpenFrame {
     // Allocates a new map instead of calling `clear()`: V8 puts a cleared map's new table into the old generation, where only a full GC frees it.
     this.accepted = new Map();
     this.relayedBytes = 0;
+    this.partBytes = 0;
     this.neutralBytes = 0;
     this.hasEvents = false;
     this.written = [];

@@ -1,5 +1,7 @@
 /** Decides whether a message of a client can be accepted. */
+import { SMALL_MESSAGE_BYTES_MAX } from "../../../base/config/limit-bounds.ts";
 import { type ErrorCode, ERRORS } from "../../../base/errors.ts";
+import { PAGE_BYTES } from "../../../base/quantities/units.ts";
 import { plainAddress } from "../../message/address.ts";
 import { FLAG_REPLY, FLAG_WANTS_REPLY } from "../../message/envelope-codes.ts";
 import { envelopeFlags, envelopeParts, receiverOf } from "../../message/envelope.ts";
@@ -75,6 +77,10 @@ export function refusalOf(
       code: "MESSAGE_TOO_LARGE",
       reason: `The content has ${String(bytes)} bytes, limits.messageBytesMax of ${share.name} is ${max}.`,
     };
+  }
+  if (bytes > SMALL_MESSAGE_BYTES_MAX && bytes >= limits.memoryPagesMax * PAGE_BYTES) {
+    const reason = `The content has ${bytes} bytes, more than the memory of an actor of ${share.name}: raise spec.limits.memoryPagesMax.`;
+    return { code: "MESSAGE_TOO_LARGE", reason };
   }
   // An event skips the quota and mailbox limits, because an open handler may be waiting for it while other messages fill the mailbox.
   if ((envelopeFlags(envelope, 0) & FLAG_REPLY) !== 0) return undefined;

@@ -16,6 +16,7 @@ import {
 } from "../../../storage/frame-codec.ts";
 import { type Refusal, refusalOf, reuseOf, SUPERSEDED, unansweredOf } from "./admission.ts";
 import { MAILBOX_WAIT_MS, MailboxWaits, type WaitingRequest } from "./mailbox-waits.ts";
+import { assembledHere } from "../mail/part-writer.ts";
 import { isSocketRepeat } from "./socket-admission.ts";
 import { isKeyOfWebhook } from "../state/answered-webhooks.ts";
 import type { ClientOutcome } from "../state/client-ids.ts";
@@ -69,6 +70,8 @@ export class ClientIntake {
   /** Requests that repeat a message while this message waits for space in a frame, by `ClientMessage.key`. */
   private readonly waitingRepeats = new Map<string, Request[]>();
   private waitingForSpace = 0;
+  /** For each receiver whose large message is being logged in parts, the later requests, which must not overtake it. */
+  private readonly behindLarge = new Map<string, Request[]>();
   /**
    * Refusals of messages that had waited for space in a frame, by receiver. Later waiting messages to the same receiver
    * get the same refusal, so that no message overtakes a refused one.
@@ -116,9 +119,11 @@ export class ClientIntake {
     else waker.whenKnown(receiverOf(request.envelope), () => this.decideAwake(request));
   }
 
-  /** Answers the request at once if it is a repeat or must be refused. Otherwise, accepts its message. */
-  private decideAwake(request: Request): void {
+  /** Answers the request at once if it is a repeat or must be refused. Otherwise, accepts its message. `before` has refused an earlier one. */
+  private decideAwake(request: Request, before?: Refusal): void {
     const { message, envelope, requestId } = request;
+    const behind = this.behindLarge.size > 0 && this.behindLarge.get(receiverOf(envelope));
+    if (behind) return void behind.push(request);
     if (this.answerNumberedRepeat(request)) return;
     if (message !== undefined) {
       const waiting = this.waitingForSpace === 0 ? undefined : this.waitingRepeats.get(message.key);
@@ -133,11 +138,35 @@ export class ClientIntake {
         return;
       }
     }
-    const refusal = refusalOf(this.processor, envelope, message !== undefined);
+    const refusal = before ?? refusalOf(this.processor, envelope, message !== undefined);
     if (this.mailboxWaits.keeps(request, refusal)) return;
     if (refusal !== undefined) this.answer({ kind: "refused", requestId, ...refusal });
     else if (this.processor.ports.isForEphemeral(envelope, 0)) this.admitUnlogged(request);
+    else if (this.processor.mail.parts.isLarge(envelope)) this.admitLarge(request);
     else this.admitWhenSpace(request);
+  }
+
+  private admitLarge(request: Request): void {
+    const { envelope } = request;
+    const { frames, waker, mail } = this.processor;
+    const later: Request[] = [];
+    this.behindLarge.set(receiverOf(envelope), later);
+    const write = (stub: Buffer): void => {
+      this.behindLarge.delete(receiverOf(envelope));
+      const verdict = this.answerNumberedRepeat(request) || this.admitAfterAll(request, stub);
+      if (verdict !== "admitted") mail.parts.abort([stub]);
+      if (this.waitingForSpace === 0) this.refusedReceivers.clear();
+      const refusal = typeof verdict === "object" ? verdict : undefined;
+      // Requests that have waited for the mailbox may have come here after newer ones.
+      for (const each of later.sort((a, b) => a.requestId - b.requestId))
+        this.decideAwake(each, refusal);
+    };
+    const done = (stubs: Buffer[] | undefined): void => {
+      const stub = stubs![0]!;
+      const isReady = (): boolean => waker.knowsReceiver(envelope, 0);
+      frames.whenSpace(ACCEPTED_OVERHEAD_BYTES + stub.length, () => write(stub), isReady);
+    };
+    mail.parts.upload({ messages: [assembledHere(envelope)], isWanted: () => true, done });
   }
 
   private admitWhenSpace(request: Request): void {
@@ -162,19 +191,25 @@ export class ClientIntake {
     frames.whenSpace(bytes, write, () => waker.knowsReceiver(envelope, 0));
   }
 
-  private admitAfterAll(request: Request): void {
+  /** Returns the refusal if it applies to the receiver's later messages too. `logged` is the envelope, or its stub. */
+  private admitAfterAll(
+    request: Request,
+    logged = request.envelope,
+  ): "admitted" | Refusal | undefined {
     const { envelope, message, requestId } = request;
     const receiver = receiverOf(envelope);
     const before = this.refusedReceivers.get(receiver);
     const refusal = before ?? refusalOf(this.processor, envelope, message !== undefined);
-    if (this.mailboxWaits.keeps(request, refusal)) return;
-    if (refusal === undefined) this.admit(request);
-    else {
-      // A refusal that concerns only one socket or event must not be applied to the receiver's other waiting messages.
-      const isOwn = refusal.code === "SOCKET_EXPIRED" || refusal.code === "EVENT_NOT_FOUND";
-      if (!isOwn) this.refusedReceivers.set(receiver, refusal);
-      this.answer({ kind: "refused", requestId, ...refusal });
+    if (this.mailboxWaits.keeps(request, refusal)) return undefined;
+    if (refusal === undefined) {
+      this.admit({ ...request, envelope: logged });
+      return "admitted";
     }
+    this.answer({ kind: "refused", requestId, ...refusal });
+    // A refusal that concerns only one socket or event must not be applied to the receiver's other waiting messages.
+    if (refusal.code === "SOCKET_EXPIRED" || refusal.code === "EVENT_NOT_FOUND") return undefined;
+    this.refusedReceivers.set(receiver, refusal);
+    return refusal;
   }
 
   private admit({ message, envelope, requestId, isImpatient, ticket }: Request): void {

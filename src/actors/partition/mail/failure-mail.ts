@@ -215,6 +215,7 @@ const WHY = {
   STORAGE_QUOTA_EXCEEDED:
     "the quota storedBytesMax of the agent or its namespace allows no further actor",
   ACTOR_UNREADABLE: "the record of the sleeping actor is missing or damaged",
+  STORAGE_CORRUPT: "parts of the message's content were lost with the end of a log",
   AGENT_SUSPENDED: "the agent is suspended",
   ACTOR_QUARANTINED: "the actor is quarantined",
 } as const;

@@ -1,7 +1,9 @@
 /**
  * Accepts messages into mailboxes, and routes the messages that turns send. Its parts take messages from other partitions
- * (`relayed`), give actors the results of their HTTP requests (`http`), and send failures in place of replies (`failures`).
+ * (`relayed`), give actors the results of their HTTP requests (`http`), send failures in place of replies (`failures`), and log large contents (`parts`).
  */
+import type { ClusterFeature } from "../../../base/cluster-version.ts";
+import type { NodeLimits } from "../../../base/config/config-schema.ts";
 import {
   ACCEPTED_DISCARDED,
   ACCEPTED_OVERHEAD_BYTES,
@@ -11,9 +13,16 @@ import {
   SOURCE_STREAM,
   SOURCE_SYSTEM,
 } from "../../../storage/frame-codec.ts";
+import { FLAG_ASSEMBLED, isStub, listParts } from "../../message/content-parts.ts";
 import { EFFECT_AT_FLAGS, EFFECT_UNNUMBERED } from "../../message/effects.ts";
 import { FLAG_CANCEL, FLAG_FAILURE, FLAG_REPLY } from "../../message/envelope-codes.ts";
-import { encodeEnvelope, envelopeFlags, envelopeParts } from "../../message/envelope.ts";
+import {
+  AT_FLAGS,
+  encodeEnvelope,
+  envelopeFlags,
+  envelopeParts,
+  receiverOf,
+} from "../../message/envelope.ts";
 import type { AfterRestore } from "../../message/old-work.ts";
 import type { FramePipeline } from "../frames/frame-pipeline.ts";
 import type { Actor, PendingAsk } from "../state/actor.ts";
@@ -24,9 +33,14 @@ import type { Moment } from "../state/pending-message.ts";
 import { FailureMail } from "./failure-mail.ts";
 import { HttpMail } from "./http-mail.ts";
 import { damageAt, loggedRefusal, refusalFlags } from "./over-quota.ts";
+import { assembledHere, PartWriter } from "./part-writer.ts";
 import { RelayedMail } from "./relayed-mail.ts";
 
 export interface MailPorts {
+  /** Limits of this node. They may guide decisions, but the state changes only by entries of the log. */
+  readonly limits: NodeLimits;
+  /** Makes the worker's loop run another round. */
+  schedule(): void;
   /** Returns the time at which the worker began its present work. */
   moment(): Moment;
   /** Whether the receiver of the message at `offset` is an ephemeral actor. */
@@ -61,6 +75,7 @@ export interface MailHost {
   };
   readonly turns: { wake(actor: Actor): void };
   readonly ports: MailPorts;
+  enable(feature: ClusterFeature): void;
 }
 
 export class Mail {
@@ -72,6 +87,9 @@ export class Mail {
   readonly relayed: RelayedMail;
   readonly http: HttpMail;
   readonly failures: FailureMail;
+  readonly parts: PartWriter;
+  /** For each durable actor that is getting a large message from an ephemeral one, the later such messages, which must not overtake it. */
+  private readonly behindLarge = new Map<string, Buffer[]>();
 
   constructor(host: MailHost, incarnation: number) {
     this.host = host;
@@ -82,6 +100,7 @@ export class Mail {
     this.relayed = new RelayedMail(host, this);
     this.http = new HttpMail(host, this);
     this.failures = new FailureMail(host, this);
+    this.parts = new PartWriter(host, this);
   }
 
   // --- Incoming messages --------------------------------------------------------------------------------
@@ -108,6 +127,8 @@ export class Mail {
     const at = writer.accepted(flags, source, this.incarnation, n, bytes, offset, length);
     if (kind === SOURCE_PARTITION) state.advanceCursor(source, n);
     if (isLate) return;
+    if (kind === SOURCE_PARTITION && isStub(bytes, offset))
+      listParts(writer.bytes, at, state.contents.wholeOf(bytes, offset)?.parts ?? []);
     this.delivered(
       state.deliver(writer.bytes, at, length, frames.position(at), false, loggedRefusal(flags)),
     );
@@ -152,9 +173,15 @@ export class Mail {
       this.delivered(this.state.deliver(envelope, 0, length, -1));
       return;
     }
-    this.frames.whenSpace(ACCEPTED_OVERHEAD_BYTES + length, () => {
-      if (isDue()) this.accept(kind, 0, 0, envelope, 0, length);
-    });
+    const write = (logged: Buffer): void => {
+      this.frames.whenSpace(ACCEPTED_OVERHEAD_BYTES + logged.length, () => {
+        if (isDue()) this.accept(kind, 0, 0, logged, 0, logged.length);
+        else if (logged !== envelope) this.parts.abort([logged]);
+      });
+    };
+    if (!this.parts.isLarge(envelope)) return write(envelope);
+    const messages = [assembledHere(envelope)];
+    this.parts.upload({ messages, isWanted: isDue, done: (stubs) => stubs && write(stubs[0]!) });
   }
 
   /**
@@ -177,6 +204,8 @@ export class Mail {
 
   private isLateAnswer(bytes: Buffer, offset: number): boolean {
     if ((envelopeFlags(bytes, offset) & (FLAG_REPLY | FLAG_FAILURE)) === 0) return false;
+    // A late stub is delivered, and discarded there, so that its parts are dropped.
+    if (isStub(bytes, offset)) return false;
     const { state } = this;
     if (state.awaited(bytes, offset) !== undefined || damageAt(state, bytes, offset)) return false;
     const { receiver, extensions } = envelopeParts(bytes, offset);
@@ -188,22 +217,34 @@ export class Mail {
   /** Accepts a message from or to an ephemeral actor. Keeps a reference to `bytes`. */
   acceptUnlogged(bytes: Buffer, offset: number, length: number): void {
     // A receiver may still sleep if its agent is about to become ephemeral.
-    if (
-      !this.ports.isForEphemeral(bytes, offset) ||
-      !this.host.waker.knowsReceiver(bytes, offset)
-    ) {
-      const need = ACCEPTED_OVERHEAD_BYTES + length;
-      const write = (): void => {
-        this.accept(SOURCE_EPHEMERAL, 0, 0, bytes, offset, length);
-        this.frames.openFrame.relayedBytes += need;
-      };
-      this.frames.whenRelayedSpace(need, write, () => this.host.waker.mayRelay(bytes, offset));
-      return;
-    }
+    if (!this.ports.isForEphemeral(bytes, offset) || !this.host.waker.knowsReceiver(bytes, offset))
+      return this.logUnlogged(bytes.subarray(offset, offset + length));
     const refusal = loggedRefusal(refusalFlags(this.state, bytes, offset));
     const delivery = this.state.deliver(bytes, offset, length, -1, false, refusal);
     this.delivered(delivery);
     if (delivery.kind === "undeliverable") this.failures.refuse(delivery);
+  }
+
+  private logUnlogged(envelope: Buffer): void {
+    const behind = this.behindLarge.size > 0 && this.behindLarge.get(receiverOf(envelope));
+    if (behind) return void behind.push(envelope);
+    const write = (logged: Buffer): void => {
+      const need = ACCEPTED_OVERHEAD_BYTES + logged.length;
+      const accept = (): void => {
+        this.accept(SOURCE_EPHEMERAL, 0, 0, logged, 0, logged.length);
+        this.frames.openFrame.relayedBytes += need;
+      };
+      this.frames.whenRelayedSpace(need, accept, () => this.host.waker.mayRelay(logged, 0));
+    };
+    if (!this.parts.isLarge(envelope)) return write(envelope);
+    const later: Buffer[] = [];
+    this.behindLarge.set(receiverOf(envelope), later);
+    const done = (stubs: Buffer[] | undefined): void => {
+      this.behindLarge.delete(receiverOf(envelope));
+      write(stubs![0]!);
+      for (const each of later) this.logUnlogged(each);
+    };
+    this.parts.upload({ messages: [assembledHere(envelope)], isWanted: () => true, done });
   }
 
   /**
@@ -224,6 +265,7 @@ export class Mail {
    */
   resume(): void {
     this.http.resume();
+    this.parts.resume();
     for (const next of this.state.undelivered()) this.failures.undelivered.push(next);
     this.failures.disposeUndelivered();
   }
@@ -236,7 +278,14 @@ export class Mail {
       if (this.ports.isForEphemeral(bytes, offset)) {
         bytes[entry + EFFECT_AT_FLAGS] = EFFECT_UNNUMBERED;
         const destination = this.state.destinationOf(hash);
-        this.frames.openFrame.outbound.push({ destination, n: 0, offset, length });
+        const whole = isStub(bytes, offset) ? this.unloggedWholeOf(bytes, offset) : undefined;
+        this.frames.openFrame.outbound.push({
+          destination,
+          n: 0,
+          offset,
+          length,
+          ...(whole && { whole }),
+        });
       } else {
         const isHere = this.state.destinationOf(hash) === this.state.id;
         const flag = isHere ? refusalFlags(this.state, bytes, offset) : 0;
@@ -249,6 +298,13 @@ export class Mail {
       this.frames.openFrame.requests.push(ask);
     },
   };
+
+  /** Returns the message of a stub as if it had never been logged in parts. */
+  private unloggedWholeOf(stub: Buffer, offset: number): Buffer {
+    const { envelope } = this.state.contents.end(stub, offset)!;
+    envelope.writeUInt16LE(envelopeFlags(envelope, 0) & ~FLAG_ASSEMBLED, AT_FLAGS);
+    return envelope;
+  }
 
   /** Routes the messages that ephemeral actors send. These messages are not logged, so they leave at once. */
   readonly unlogged: SendRouter = {

@@ -63,6 +63,7 @@ function copyOf(
   readCheckpoint(heir, content.copy(Infinity)!, revision);
   heir.cursors.clear();
   heir.outboxes.clear();
+  heir.contents.inherit((address) => isOwn(hashAddressText(address)));
   heir.clients.keepOnly((key) => {
     const address = actorIn(key);
     return address === undefined || isOwn(hashAddressText(address));

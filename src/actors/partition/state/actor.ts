@@ -1,5 +1,5 @@
 /** The state of one actor in its partition. */
-import { copyOf, ownCopyOf } from "../../../base/bytes.ts";
+import { copyOf } from "../../../base/bytes.ts";
 import { type AgentRevision, passesTimers } from "../../agent/agent-revision.ts";
 import type { AgentShare } from "./agent-share.ts";
 import {
@@ -8,6 +8,7 @@ import {
   FLAG_WANTS_REPLY,
   SLEEP_TIMER_ID_MIN,
 } from "../../message/envelope-codes.ts";
+import { FLAG_ASSEMBLED } from "../../message/content-parts.ts";
 import { envelopeParts } from "../../message/envelope.ts";
 import { delaysEnd, type EndDeadline, socketUpkeepOf } from "./ending.ts";
 import type { ImageRef } from "./image-packs.ts";
@@ -546,6 +547,10 @@ export class Actor {
     return Math.max(own, this.agent.revision.manifest.limits.mailboxBytesMax);
   }
 
+  get mailboxReserveBytes(): number {
+    return this.agent.revision.manifest.limits.mailboxReserveBytes ?? 0;
+  }
+
   get hasLastAnswers(): boolean {
     if (this.lastAnswers === undefined) return false;
     // Apart from cancel messages, the queue is in `seq` order, so the first other answer decides.
@@ -584,8 +589,15 @@ export function rootOf(message: PendingMessage): RootMessage {
   return { seq, flags, logPosition, envelope: copyOf(bytes, offset, content - offset) };
 }
 
-function wholeOf({ seq, flags, logPosition, bytes, offset, length }: PendingMessage): RootMessage {
-  return { seq, flags, logPosition, envelope: ownCopyOf(bytes, offset, length) };
+function wholeOf(message: PendingMessage): RootMessage {
+  const { seq, flags, logPosition } = message;
+  return { seq, flags, logPosition, envelope: message.ownBytes() };
+}
+
+/** Returns the root for guest code that runs elsewhere or later. Only a dead letter needs the content. */
+export function withoutLargeContent(root: RootMessage): RootMessage {
+  if ((root.flags & FLAG_ASSEMBLED) === 0) return root;
+  return { ...root, envelope: copyOf(root.envelope, 0, envelopeParts(root.envelope, 0).content) };
 }
 
 /**

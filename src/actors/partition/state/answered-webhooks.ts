@@ -12,6 +12,7 @@ import { crc32 } from "node:zlib";
 import { ERRORS } from "../../../base/errors.ts";
 import { largestShare } from "../../../base/reserved-share.ts";
 import { escapeAddress, namespaceOf } from "../../message/address.ts";
+import { isStub } from "../../message/content-parts.ts";
 import { FLAG_REPLY } from "../../message/envelope-codes.ts";
 import { encodeEnvelope, findHeader } from "../../message/envelope.ts";
 import { HTTP_STATUS, STATUS_HEADER, STREAM_STATUS_HEADER } from "../../message/web-headers.ts";
@@ -132,6 +133,9 @@ export class AnsweredWebhooks {
   keep(entry: ClientEntry): void {
     if (this.countMax === 0 || !mayBeRetried(entry.key) || !isFinal(entry)) return;
     this.forget(entry);
+    // The log does not keep the parts of a large reply for days.
+    if (entry.outcome?.kind === "reply" && isStub(entry.outcome.envelope, 0))
+      return this.receipts.add(entry.key, statusOf(entry), entry.keptFromMs);
     this.entries.set(entry.key, entry);
     const namespace = namespaceOf(entry.key);
     const share = this.shares.get(namespace) ?? { entries: new Set(), bytes: 0 };

@@ -10,12 +10,14 @@
  * 3. The number of ids and their total size are limited. When a limit is reached, messages with new ids are refused (but see `hasReserve`).
  *    Nothing else depends on the limits, because a recovery may hold more ids than live processing did: it takes each id's time from its frame,
  *    so it can't know exactly which ids had expired.
- * 4. The next id of a series replaces the previous id, because the client already has that result (see id-series.ts). A late copy of the previous
+ * 4. Of a large reply, only the stub is stored. The log keeps its parts during the window.
+ * 5. The next id of a series replaces the previous id, because the client already has that result (see id-series.ts). A late copy of the previous
  *    message is recognised by its lower number, for at least as long as its own entry would have been kept.
  */
-import { sum } from "../../../base/collections/long-lists.ts";
+import { minOf, sum } from "../../../base/collections/long-lists.ts";
 import { isOverShare, RESERVED_SHARE } from "../../../base/reserved-share.ts";
 import { namespaceOf } from "../../message/address.ts";
+import { isStub, partsOf } from "../../message/content-parts.ts";
 import { AnsweredWebhooks } from "./answered-webhooks.ts";
 import {
   type ClientMessage,
@@ -31,10 +33,18 @@ import { SeriesTable, type SeriesEntry, type SeriesPlace, seriesPlaceOf } from "
 import { RoutedSends } from "./routed-sends.ts";
 import { type StateSettings, UNLIMITED } from "./state-settings.ts";
 import { SupersededAsks } from "./superseded-asks.ts";
+import { sequenceOf } from "./turn-index.ts";
 
 export type ClientOutcome =
   | { readonly kind: "reply"; readonly envelope: Buffer }
   | { readonly kind: "failure"; readonly code: string; readonly reason: string };
+
+/** The answer to a repeated ask whose large reply the log no longer has. */
+export const REPLY_GONE = {
+  code: "MESSAGE_ID_REUSED",
+  reason:
+    "The ask was answered, but limits.dedupWindowMs has passed, and its large reply is no longer kept.",
+} as const;
 
 export interface ClientEntry {
   key: string;
@@ -58,6 +68,10 @@ const ENTRY_BYTES = 64;
 /** `hasReserve` is false once the namespaces together use this share of `clientIdBytesMax`, counting each one only up to the size of its reserve. */
 const RESERVES_SHARE_MAX = 0.5;
 
+function stubOf({ outcome }: ClientEntry): Buffer | undefined {
+  return outcome?.kind === "reply" && isStub(outcome.envelope, 0) ? outcome.envelope : undefined;
+}
+
 export class ClientIds {
   readonly routed = new RoutedSends();
   readonly webhooks = new AnsweredWebhooks();
@@ -78,6 +92,8 @@ export class ClientIds {
   private hasUnscoped = false;
   /** Whether any entry has ever belonged to a deleted actor. If not, `get` skips the key's erased form, which costs a hash for each new id. */
   private hasErased = false;
+  /** False if no reply is a stub, so that `oldestFrame` need not scan the entries. */
+  private mayHaveStubs = false;
   private settings: StateSettings = UNLIMITED;
 
   /** The new windows also apply to the ids that are stored already. */
@@ -128,6 +144,28 @@ export class ClientIds {
     yield* this.superseded.entries;
     yield* this.series.entries.values();
     yield* this.entries.values();
+  }
+
+  /** Returns the oldest frame with a part of a reply that is still within its window, or Infinity. */
+  oldestFrame(nowMs: number): number {
+    if (!this.mayHaveStubs) return Infinity;
+    const frames = this.values()
+      .filter(({ keptFromMs }) => keptFromMs + this.settings.dedupWindowMs > nowMs)
+      .flatMap((entry) => [stubOf(entry)].filter((stub) => stub !== undefined))
+      .map((stub) => sequenceOf(partsOf(stub, 0)[0]!.position));
+    const oldest = minOf(frames);
+    this.mayHaveStubs = oldest < Infinity;
+    return oldest;
+  }
+
+  /** Replaces the stubs among the replies with whole envelopes. Called before a split, whose heirs lack the log. */
+  async loadReplies(read: (stub: Buffer) => Promise<Buffer | undefined>): Promise<void> {
+    for (const entry of [...this.values()]) {
+      const stub = stubOf(entry);
+      if (stub === undefined) continue;
+      const envelope = await read(stub);
+      entry.outcome = envelope ? { kind: "reply", envelope } : { kind: "failure", ...REPLY_GONE };
+    }
   }
 
   /** Deletes expired ids. Returns whether there is space for a new id. */
@@ -221,6 +259,7 @@ export class ClientIds {
     const entry = this.own(key);
     if (entry === undefined || entry.outcome !== undefined) return key;
     entry.outcome = outcome;
+    this.mayHaveStubs ||= stubOf(entry) !== undefined;
     if (frame !== undefined) entry.frame = frame;
     this.count(key, 0, outcomeBytes(outcome));
     entry.keptFromMs = Math.max(entry.keptFromMs, nowMs);

@@ -1,7 +1,9 @@
 /** The dead letters of a partition. The store enforces no limits itself: the partition's owner chooses the letters to evict, and logs that choice. */
 import { ownCopyOf } from "../../../base/bytes.ts";
 import { Counts } from "../../../base/collections/counts.ts";
+import { sum } from "../../../base/collections/long-lists.ts";
 import type { NodeLimits } from "../../../base/config/config-schema.ts";
+import { SMALL_MESSAGE_BYTES_MAX } from "../../../base/config/limit-bounds.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
 import { largestShare } from "../../../base/reserved-share.ts";
 import { agentOf, namespaceOf } from "../../message/address.ts";
@@ -35,7 +37,10 @@ export interface DeadLetterRecord {
   readonly atMs: number;
 }
 
-export type DeadLetterLimits = Pick<NodeLimits, "deadLettersMax" | "deadLetterBytesMax">;
+export type DeadLetterLimits = Pick<
+  NodeLimits,
+  "deadLettersMax" | "deadLetterBytesMax" | "largeDeadLetterBytesMax"
+>;
 
 /**
  * Codes of failures that are only reported to the sender of the ask. The message does not become a dead letter, because
@@ -68,6 +73,9 @@ export function withLostCallback(envelope: Buffer): Buffer {
 export class DeadLetterStore {
   private readonly records = new Map<number, DeadLetterRecord>();
   bytes = 0;
+  /** The letters above SMALL_MESSAGE_BYTES_MAX, oldest first. */
+  private readonly large = new Set<DeadLetterRecord>();
+  private largeBytes = 0;
   /** Total size of the dead letters, by name. Each letter is counted twice: under its receiver's agent, and under its receiver's namespace. */
   private readonly bytesByName = new Counts();
   readonly countByAgent = new Counts();
@@ -99,22 +107,35 @@ export class DeadLetterStore {
     this.count(record, 1);
   }
 
-  exceeds({ deadLettersMax, deadLetterBytesMax }: DeadLetterLimits): boolean {
-    return this.records.size > deadLettersMax || this.bytes > deadLetterBytesMax;
+  /** Returns the bytes that count against `deadLetterBytesMax`. */
+  countedBytes({ largeDeadLetterBytesMax }: DeadLetterLimits): number {
+    return this.bytes - Math.min(this.largeBytes, largeDeadLetterBytesMax);
+  }
+
+  exceeds(limits: DeadLetterLimits): boolean {
+    const { deadLettersMax, deadLetterBytesMax } = limits;
+    return this.records.size > deadLettersMax || this.countedBytes(limits) > deadLetterBytesMax;
   }
 
   /**
    * Returns the `seq`s of the letters to evict, at most `countMax`. Repeatedly picks the oldest letter of the namespace that has the most
-   * bytes or letters left, depending on which limit is exceeded.
+   * bytes or letters left, depending on which limit is exceeded. If large letters exceed their own space, returns only the oldest of them.
    */
-  excess({ deadLettersMax, deadLetterBytesMax }: DeadLetterLimits, countMax: number): number[] {
+  excess(limits: DeadLetterLimits, countMax: number): number[] {
+    const { deadLettersMax, deadLetterBytesMax } = limits;
+    let bytes = this.countedBytes(limits);
+    if (bytes > deadLetterBytesMax && this.largeBytes > limits.largeDeadLetterBytesMax) {
+      const shares = Map.groupBy(this.large, ({ envelope }) => namespaceOf(receiverOf(envelope)));
+      return [
+        largestShare(shares, (all) => sum(all.map(({ envelope }) => envelope.length)))[0]!.seq,
+      ];
+    }
     const namespaces = new Map(
       Array.from(this.shares, ([name, { records, bytes }]) => {
         return [name, { count: records.size, bytes, oldest: records.values() }];
       }),
     );
     const seqs: number[] = [];
-    let { bytes } = this;
     while (seqs.length < countMax) {
       const measure = bytes > deadLetterBytesMax ? "bytes" : "count";
       if (measure === "count" && this.size - seqs.length <= deadLettersMax) break;
@@ -162,6 +183,11 @@ export class DeadLetterStore {
     const agent = agentOf(address);
     const namespace = namespaceOf(agent);
     this.bytes += sign * envelope.length;
+    if (envelope.length > SMALL_MESSAGE_BYTES_MAX) {
+      this.largeBytes += sign * envelope.length;
+      if (sign > 0) this.large.add(record);
+      else this.large.delete(record);
+    }
     this.countByAgent.add(agent, sign);
     for (const name of [agent, namespace]) this.bytesByName.add(name, sign * envelope.length);
     this.countShare(record, sign);

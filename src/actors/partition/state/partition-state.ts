@@ -10,7 +10,6 @@
  * 3. The cursor of a source partition is the number of the last accepted message from this partition. It advances by
  *    exactly one for each accepted message.
  */
-import { ownCopyOf } from "../../../base/bytes.ts";
 import { invariant } from "../../../base/assert.ts";
 import { FIRST_CLUSTER_VERSION, supports } from "../../../base/cluster-version.ts";
 import { MinHeap } from "../../../base/collections/heap.ts";
@@ -32,6 +31,7 @@ import {
   envelopeParts,
   isClientAsk,
 } from "../../message/envelope.ts";
+import { FLAG_PART, FLAG_STUB, isStub } from "../../message/content-parts.ts";
 import { messageIdPrefix } from "../../message/message-id.ts";
 import { backOffMs, endQuarantine, hasPromises, rootOf } from "./actor.ts";
 import type { Actor, HttpRequest, PendingAsk, PendingTimer, RootMessage } from "./actor.ts";
@@ -50,6 +50,7 @@ import type { NamespaceRules, NamespacesControl } from "./namespace-rules.ts";
 import { FLAG_RETRIED, isAwaited, PendingMessage } from "./pending-message.ts";
 import { ImagePacks } from "./image-packs.ts";
 import { Outbox } from "./outbox.ts";
+import { PartialContents } from "./partial-contents.ts";
 import { dropPages } from "./paged-mail.ts";
 import type { LoggedTime } from "./partition-clock.ts";
 import type { QuotaCode } from "./quota-use.ts";
@@ -89,6 +90,7 @@ export interface Undeliverable {
     | "REENTRANT_ASK"
     | "CALLER_NOT_ALLOWED"
     | "ACTOR_UNREADABLE"
+    | "STORAGE_CORRUPT"
     | QuotaCode
     | Unavailability["code"];
 }
@@ -132,6 +134,7 @@ export class PartitionState {
   private timersLive = 0;
   /** Number of the last accepted message from each source partition. */
   readonly cursors = new Map<number, number>();
+  readonly contents = new PartialContents();
   readonly stream = new StreamCursor();
   readonly socketKeys = new SocketKeys();
   /** Actor snapshots. They are stored in packs: blobs that each hold the snapshots of several actors. */
@@ -222,6 +225,8 @@ export class PartitionState {
   ): Delivery {
     const isMarked = isRetried && supports(this.clusterVersion, "quotaKeepsWork");
     const flags = envelopeFlags(bytes, offset) | (isMarked ? FLAG_RETRIED : 0);
+    if ((flags & (FLAG_PART | FLAG_STUB)) !== 0)
+      return this.deliverLarge(bytes, offset, length, log, refusal);
     // Comes first, because a recovery may have the receiver in memory, and must not see more of it than the owner did.
     if (refusal === "ACTOR_UNREADABLE")
       return this.orphan(flags, bytes, offset, length, log, refusal);
@@ -278,6 +283,42 @@ export class PartitionState {
     this.count(actor, message);
     if (log >= 0 && supports(this.clusterVersion, "sleepers")) actor.newestSeq = message.seq;
     return { kind: "enqueued", actor, message };
+  }
+
+  /** Collects a part, or delivers the message of a stub. */
+  private deliverLarge(
+    bytes: Buffer,
+    offset: number,
+    length: number,
+    log: number,
+    refusal: LoggedRefusal | undefined,
+  ): Delivery {
+    if (!isStub(bytes, offset)) {
+      this.contents.received(bytes, offset, { position: log, length });
+      return DISCARDED;
+    }
+    const whole = this.contents.end(bytes, offset);
+    if (whole === undefined)
+      return this.orphan(
+        envelopeFlags(bytes, offset),
+        bytes,
+        offset,
+        length,
+        log,
+        "STORAGE_CORRUPT",
+      );
+    const delivery = this.deliver(whole.envelope, 0, whole.envelope.length, log, false, refusal);
+    if (delivery.kind !== "discarded") delivery.message.parts = whole.parts;
+    return delivery;
+  }
+
+  /** Records that a pending message is in the log again. For a large message, the copy at `offset` is a stub. */
+  moved(message: PendingMessage, bytes: Buffer, offset: number, position: number): void {
+    message.logPosition = position;
+    if (!message.isAssembled) return;
+    const whole = this.contents.end(bytes, offset);
+    invariant(whole !== undefined, "a moved message has its parts");
+    message.parts = whole.parts;
   }
 
   /** Called for an address without an actor in memory. Stops the worker rather than take a sleeping actor for a missing one. */
@@ -365,7 +406,8 @@ export class PartitionState {
     const { mailboxMessagesMax, mailboxBytesMax } = actor.revision.manifest.limits;
     const bytes = actor.agent.pendingBytes + length;
     if (bytes > mailboxBytesMax && !supports(this.clusterVersion, "mailCredits")) return true;
-    if (bytes > mailboxBytesMax && bytes > actor.mailboxBytesMax) return true;
+    if (bytes > mailboxBytesMax && bytes > actor.mailboxBytesMax + actor.mailboxReserveBytes)
+      return true;
     // While the actor handles messages, the mailbox accepts more messages than its limit. Backpressure then slows down
     // the senders instead (../turns/back-pressure.ts).
     const isEmptied = unavailabilityOf(actor.agent, actor) === undefined;
@@ -538,8 +580,8 @@ export class PartitionState {
     code: string,
     reason: string,
   ): void {
-    const { seq, logPosition, bytes, offset, length } = message;
-    const envelope = ownCopyOf(bytes, offset, length);
+    const { seq, logPosition } = message;
+    const envelope = message.ownBytes();
     const record = { seq, logPosition, envelope, code, reason, attempts, atMs };
     this.keepDeadLetter(record, isAwaited(message.flags));
     this.completeClient(rootOf(message), { kind: "failure", code, reason });

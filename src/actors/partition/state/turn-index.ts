@@ -4,9 +4,14 @@
  */
 import { invariant } from "../../../base/assert.ts";
 import { freeBytes } from "../../../base/bytes.ts";
+import type { FrameRange } from "../../../storage/index.ts";
+import type { PendingMessage } from "./pending-message.ts";
 
 /** Upper bound for an offset in a frame, because frames are smaller than 2 MiB. */
 const OFFSET_SPAN = 0x200000;
+
+/** A log position before all frames. A message with this position counts as trimmed, so it is written to the log again before it is handled. */
+export const TRIMMED_POSITION = 0;
 
 export function logPosition(sequence: number, offset: number): number {
   return sequence * OFFSET_SPAN + offset;
@@ -18,6 +23,10 @@ export function sequenceOf(position: number): number {
 
 export function offsetOf(position: number): number {
   return position % OFFSET_SPAN;
+}
+
+export function rangeAt(position: number, length: number): FrameRange {
+  return { sequence: sequenceOf(position), offset: offsetOf(position), length };
 }
 
 /** Number of turns in a chunk, a power of two. The index grows by adding chunks, without copying existing ones. */
@@ -105,6 +114,13 @@ export class TurnIndex {
     invariant(turn >= 0 && message >= 0, "a recorded turn and its message are in the log");
     this.newest = this.log.add(this.newest, turn, message, messageBytes);
     this.count++;
+  }
+
+  /** Adds a turn that has handled the message. Each part of a large message counts as a turn with the same entry. */
+  addHandled(turn: number, message: PendingMessage): void {
+    if (message.isAssembled)
+      for (const part of message.parts) this.add(turn, part.position, part.length);
+    this.add(turn, message.logPosition, message.loggedLength);
   }
 
   /** Sequence of the frame with the newest turn, or 0 if there is no turn. */

@@ -16,13 +16,16 @@ import type { EndedLongTurn, LongTurn, SendCounter, TurnBatch } from "./turn-bat
 import type { TurnHost } from "./turn-host.ts";
 import type { AgentFlags } from "../state/flags/agent-flags.ts";
 
-/** A turn that has ended, and the actor's state when the turn began. */
-interface Ended extends EndedLongTurn {
+/** What the result of a turn depends on, if it is applied later. */
+export interface ActorBefore extends Pick<LongTurn, "actor" | "message" | "revision"> {
+  /** The actor's phase until then. */
   readonly phase: ActorPhase;
   readonly live: LiveMemory | undefined;
   readonly openHandlers: number;
   readonly flags: AgentFlags | undefined;
 }
+
+type Ended = EndedLongTurn & ActorBefore;
 
 export class LongTurns {
   private readonly host: TurnHost;
@@ -43,8 +46,7 @@ export class LongTurns {
     const { shares, executor, random } = ports;
     const account = shares.accountOf(actor.agent.name);
     if (!shares.movesTurn(account, actor.handlers.has(message.rootSeq))) return false;
-    const { revision, handlers } = actor;
-    const phase: ActorPhase = { kind: "running" };
+    const { revision } = actor;
     const turn: LongTurn = {
       actor,
       message,
@@ -54,12 +56,11 @@ export class LongTurns {
       idPrefix: state.idPrefix,
       sendNo: state.nextSendNo,
     };
-    const before = { phase, openHandlers: handlers.size, flags: actor.agent.flags };
     const isStarted = orHostFailure(() =>
       executor.runLong(turn, (result) => {
         charge(result.tookMs);
         chargeFuel(actor.agent, result.fuel);
-        this.ended.set(actor, { ...turn, ...before, live, result });
+        this.ended.set(actor, { ...turn, ...before, result });
       }),
     );
     if (isStarted instanceof HostFailure) {
@@ -68,9 +69,9 @@ export class LongTurns {
     }
     if (!isStarted) return false;
     // A new actor gets its memory when the turn starts.
-    const { live } = actor;
+    const before = actorBefore(actor, message);
     const charge = shares.beginLong(account);
-    actor.phase = phase;
+    actor.phase = before.phase;
     // Reserves numbers for the messages that the turn may send. Each message takes more than one byte of effects, so `effectsBytesMax` numbers are enough.
     state.nextSendNo += revision.manifest.limits.effectsBytesMax;
     return true;
@@ -82,7 +83,7 @@ export class LongTurns {
     for (const [actor, turn] of this.ended) {
       if (batch.isFull) break;
       const { hostFailure } = turn.result;
-      if (hostFailure === undefined && isCurrent(turn)) {
+      if (hostFailure === undefined && isAsBefore(turn)) {
         const handler = actor.handlers.get(turn.message.rootSeq);
         batch.plan(actor, turn.message, handler, turn.seed, counter, turn);
         continue;
@@ -103,8 +104,14 @@ export class LongTurns {
   }
 }
 
-/** Whether the actor is as it was when its turn began. */
-function isCurrent({ actor, message, revision, phase, live, openHandlers, flags }: Ended): boolean {
+export function actorBefore(actor: Actor, message: PendingMessage): ActorBefore {
+  const { revision, live, handlers, agent } = actor;
+  const phase: ActorPhase = { kind: "running" };
+  return { actor, message, revision, phase, live, openHandlers: handlers.size, flags: agent.flags };
+}
+
+export function isAsBefore(before: ActorBefore): boolean {
+  const { actor, message, revision, phase, live, openHandlers, flags } = before;
   return (
     actor.phase === phase &&
     actor.live === live &&

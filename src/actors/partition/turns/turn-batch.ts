@@ -107,6 +107,8 @@ export interface LongTurnResult {
   readonly open: boolean;
   /** Effects in the format of the ring buffer. */
   readonly effects: Buffer;
+  /** Computed on the other thread, because that takes long for large contents. */
+  readonly digest?: number;
   readonly fuel: number;
   readonly tookMs: number;
   readonly logs: readonly Pick<LogLine, "level" | "text">[];
@@ -180,7 +182,7 @@ export class TurnBatch {
     this.nowMs = nowMs;
     this.count = 0;
     this.ran = 0;
-    this.ring.cursor = 0;
+    this.ring.clear();
     if (this.failures.size > 0) this.failures.clear();
     if (this.incidents.size > 0) this.incidents.clear();
     if (this.postponed.size > 0) this.postponed.clear();
@@ -229,12 +231,17 @@ export class TurnBatch {
       return undefined;
     }
     this.sendNoBase[i] = sendNo;
-    ring.bytes.set(result.effects, ring.cursor);
-    ring.cursor += result.effects.length;
+    ring.append(result.effects);
     this.ringTo[i] = ring.cursor;
     counter.freeBytes -= TURN_OVERHEAD_BYTES + result.effects.length;
     this.status[i] = result.open ? TURN_LEFT_OPEN : TURN_DONE;
     return result.memory;
+  }
+
+  /** Whether the turn has sent more than fits into a frame. It is then its actor's last one in the batch (see held-turns.ts). */
+  isLarge(i: number): boolean {
+    const { effectsBytesMax } = this.actors[i]!.revision.manifest.limits;
+    return this.ringTo[i]! - this.ringFrom[i]! > effectsBytesMax;
   }
 
   /** Whether the turn ran to its end, successfully or not. */

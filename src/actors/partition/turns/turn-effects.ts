@@ -30,7 +30,9 @@ import {
   EFFECT_TIMER_SET,
   HANDLER_DONE,
   HANDLER_REFUSED,
+  sentMessages,
 } from "../../message/effects.ts";
+import { isStub } from "../../message/content-parts.ts";
 import { FLAG_CLIENT } from "../../message/envelope-codes.ts";
 import { AT_CORRELATION, envelopeFlags, envelopeParts } from "../../message/envelope.ts";
 import { cancelledAskOf } from "../../message/http-parts.ts";
@@ -123,6 +125,10 @@ export function applyEffects(
         invariant(false, "an effect has a known kind");
     }
   }
+  if (state.contents.outgoing.size > 0) {
+    for (const envelope of sentMessages(bytes, from, to))
+      if (isStub(bytes, envelope)) state.contents.end(bytes, envelope);
+  }
   return { sends, events, broken };
 }
 
@@ -146,7 +152,10 @@ function applyAsk(
   const deadlineMs = state.servedMs + bytes.readDoubleLE(at + EFFECT_ASK_AT_TIMEOUT);
   const service = servedByNode(bytes, envelope);
   if (service === "http") {
-    const copy = ownCopyOf(bytes, envelope, uint32At(bytes, envelope));
+    const copy = isStub(bytes, envelope)
+      ? state.contents.end(bytes, envelope)?.envelope
+      : ownCopyOf(bytes, envelope, uint32At(bytes, envelope));
+    invariant(copy !== undefined, "a logged request has its parts");
     const isShort = bytes[at + EFFECT_AT_KIND] === EFFECT_SHORT_REQUEST;
     const request = { envelope: copy, isShort, mayHaveLeft: false };
     router.request(state.addAsk(number, actor, rootSeq, deadlineMs, request));

@@ -1,5 +1,4 @@
 /** The parts of a partition's processor (processor.ts) that the files in this folder use. */
-import type { NodeLimits } from "../../../base/config/config-schema.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
 import type { SeededRandom } from "../../../base/random.ts";
 import type { Mail, MailHost, MailPorts } from "../mail/mail.ts";
@@ -69,8 +68,6 @@ export interface RunTurn {
 }
 
 export interface TurnPorts extends MailPorts {
-  /** Limits of this node. They may guide decisions, but the state changes only by entries of the log. */
-  readonly limits: NodeLimits;
   readonly shares: FairShares;
   readonly memory: MemoryQuotas;
   readonly credits: MailCredits;

@@ -28,6 +28,7 @@ import type { Account } from "./fair-shares.ts";
 import type { FramePipeline } from "../frames/frame-pipeline.ts";
 import { CreditWaits } from "./credit-waits.ts";
 import { Endings } from "./endings.ts";
+import { HeldTurns } from "./held-turns.ts";
 import { HostFailures } from "./host-failures.ts";
 import { LongTurns } from "./long-turns.ts";
 import { checkHeadroom } from "./memory-headroom.ts";
@@ -53,7 +54,6 @@ import type { TurnHost } from "./turn-host.ts";
 import { mustRestore } from "../state/pending-restore.ts";
 import { keepUndoneEvent } from "../state/unhandled-events.ts";
 import { countFailure, countOpen, countTurn } from "./turn-usage.ts";
-import { sequenceOf } from "../state/turn-index.ts";
 import { hasFlags } from "../state/flags/agent-flags.ts";
 import { countUsage, withFuel } from "../state/flags/flag-counting.ts";
 
@@ -90,6 +90,7 @@ export class Turns {
   private readonly outbox: OutboxShares;
   private readonly ready: ReadyQueue;
   private readonly longTurns: LongTurns;
+  private readonly held: HeldTurns;
   private readonly growth: StoredGrowth;
   private readonly credit: CreditWaits;
   private needReplay: Actor[] = [];
@@ -109,6 +110,7 @@ export class Turns {
     this.hostFailures = new HostFailures(host);
     this.endings = new Endings(host);
     this.longTurns = new LongTurns(host);
+    this.held = new HeldTurns(host, { keepInLog: (message) => this.keepInLog(message) });
     this.counter = { idPrefix: host.state.idPrefix, nextSendNo: 0, freeBytes: 0 };
   }
 
@@ -168,6 +170,7 @@ export class Turns {
     const { upgrades, pressure } = this.host;
     actor.isQueued = false;
     if (actor.phase.kind !== "ready") return false;
+    this.held.drop(actor);
     if (actor.isEnding && this.endings.review(actor)) {
       actor.phase = IDLE;
       this.endings.advance(actor);
@@ -236,11 +239,13 @@ export class Turns {
     const isWatched = this.credit.watch(actor) || mayNotGrow;
     if (this.longTurns.tryStart(actor, next)) return;
     const single = actor.handlers.size > 0 || actor.answers.length > 0 || actor.guardedTurns > 0;
-    const most = single || isWatched || actor.isEnding ? 1 : QUANTUM;
+    // The turn of a large message may be held, and no later turn must run in its memory.
+    const most = single || isWatched || actor.isEnding || next.isAssembled ? 1 : QUANTUM;
     let message: PendingMessage | undefined = next;
     for (let k = 0; k < most && message !== undefined && !batch.isFull; k++) {
       if (k > 0 && (actor.inbox.endsFront(message) || !this.host.crashSuspects.mayRun(message)))
         return;
+      if (k > 0 && message.isAssembled) return;
       const handler = actor.handlers.get(message.rootSeq);
       batch.plan(actor, message, handler, this.host.ports.random.nextUint32(), this.counter);
       this.planned++;
@@ -285,7 +290,8 @@ export class Turns {
       if (batch.long[i] !== undefined) this.longTurns.applied(batch.actors[i]!);
       else chargeFuel(batch.actors[i]!.agent, batch.fuel[i]!);
       const { agent, live } = batch.actors[i]!;
-      const writtenBytes = agent.isEphemeral ? 0 : batch.ringTo[i]! - batch.ringFrom[i]!;
+      const writtenBytes =
+        agent.isEphemeral || batch.isLarge(i) ? 0 : batch.ringTo[i]! - batch.ringFrom[i]!;
       const ownMs = batch.long[i] === undefined ? batch.tookMs[i]! : 0;
       const copiedBytes = live?.copiedBytes ?? 0;
       const continues = batch.handlers[i] !== undefined;
@@ -371,7 +377,7 @@ export class Turns {
       elapsedMs: this.beganMs,
       seed: batch.seeds[i]!,
       revision: actor.revision.id,
-      digest: isLogged ? ring.digest(from, to) : 0,
+      digest: isLogged ? (batch.long[i]?.result.digest ?? ring.digest(from, to)) : 0,
       requests: short?.requests ?? NO_REQUESTS,
     };
     let changed = short?.effects;
@@ -381,16 +387,33 @@ export class Turns {
     const effects = changed ?? ring.bytes;
     const start = changed === undefined ? from : 0;
     const end = changed?.length ?? to;
+    const sendsLarge =
+      batch.isLarge(i) && end - start > actor.revision.manifest.limits.effectsBytesMax;
+    const lacksParts = message.isAssembled && message.isBelow(this.state.logFloor);
+    if (isLogged && (sendsLarge || lacksParts))
+      return this.hold(turn, changed ?? ring.take(from, to));
     this.host.oldWork.turn(turn, effects, start, end);
     if (isLogged) this.log(turn, effects, start, end);
     else this.finish(turn, effects, start, end, this.mail.unlogged);
+  }
+
+  private hold(turn: FinishedTurn, whole: Buffer): void {
+    const { actor, message } = turn;
+    const { clock, oldWork, ports, upgrades } = this.host;
+    this.held.hold(actor, message, whole, (effects) => {
+      oldWork.turn(turn, effects, 0, effects.length);
+      this.write({ ...turn, elapsedMs: clock.elapsedMs() }, effects, 0, effects.length);
+      ports.memory.ran(actor);
+      if (actor.delaysUpgrade) upgrades.review(actor);
+      this.wake(actor);
+    });
   }
 
   /** Writes the turn to the log, now or when a frame has space and its receivers in this partition are awake. */
   private log(turn: FinishedTurn, effects: Buffer, from: number, to: number): void {
     const { actor, message } = turn;
     const need = TURN_OVERHEAD_BYTES + to - from;
-    if (sequenceOf(message.logPosition) < this.state.logFloor) this.move(message);
+    this.keepInLog(message);
     const { waker } = this.host;
     if (this.frames.hasSpace(need) && waker.knowsReceivers(effects, from, to)) {
       this.write(turn, effects, from, to);
@@ -406,10 +429,11 @@ export class Turns {
   }
 
   /**
-   * Writes a pending message to the log again. A replay of the message's turn needs the message, but the frame that
-   * contains it may be deleted.
+   * Writes a pending message to the log again if the frame that contains it may be deleted, because a replay of the message's turn needs the message.
+   * Not for large messages.
    */
-  private move(message: PendingMessage): void {
+  private keepInLog(message: PendingMessage): void {
+    if (!message.isBelow(this.state.logFloor)) return;
     this.frames.whenSpace(MOVED_OVERHEAD_BYTES + message.length, () => {
       if (message.consumed) return;
       const { seq, bytes, offset, length } = message;
@@ -437,7 +461,7 @@ export class Turns {
       to,
     );
     const entry = this.frames.position(at - TURN_OVERHEAD_BYTES);
-    actor.turns.add(entry, message.logPosition, message.length);
+    actor.turns.addHandled(entry, message);
     const asksBefore = actor.asks.size;
     const { events } = this.finish(turn, writer.bytes, at, at + to - from, this.mail.logged);
     if (turn.requests.size > 0) writer.hasShortRequests = true;
@@ -581,8 +605,7 @@ export class Turns {
   }
 
   private keepForReplay(actor: Actor, message: PendingMessage): void {
-    const isBelowFloor = sequenceOf(message.logPosition) < this.state.logFloor;
-    if (isReplayed(actor, message) && isBelowFloor) this.move(message);
+    if (isReplayed(actor, message)) this.keepInLog(message);
   }
 
   private writeDeadLetter(

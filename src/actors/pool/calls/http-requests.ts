@@ -146,6 +146,7 @@ export class HttpRequests {
         agent: `${manifest.namespace}/${manifest.name}`,
         permit: () => request.permit,
         request: envelope.subarray(content, end),
+        responseBytesMax: manifest.limits.sentBytesMax && manifest.limits.messageBytesMax,
         mayHaveLeft,
         sentByOldServer: () => this.#sentByOldServer(envelope),
         recordDeparture: async (hasLeft) => {

@@ -21,6 +21,8 @@ import { randomUUID } from "node:crypto";
 import { Batches } from "../../../base/collections/batches.ts";
 import { CaxtonError, type ErrorCode, ERRORS } from "../../../base/errors.ts";
 import type { NodeLimits } from "../../../base/config/config-schema.ts";
+import { SMALL_MESSAGE_BYTES_MAX } from "../../../base/config/limit-bounds.ts";
+import type { Log } from "../../../storage/index.ts";
 import { isOverShare } from "../../../base/reserved-share.ts";
 import {
   agentOf,
@@ -49,6 +51,9 @@ import {
   decodeMessage,
   encodeEnvelope,
 } from "../../message/envelope.ts";
+import { isStub } from "../../message/content-parts.ts";
+import { readWhole } from "../../log/read-parts.ts";
+import { REPLY_GONE } from "../../partition/state/client-ids.ts";
 import { SubmissionRows, unpackResults } from "../../worker/client-rows.ts";
 import type { ClientResults } from "../../worker/from-worker.ts";
 
@@ -58,13 +63,14 @@ const CLIENT_NAME = /^[^/\0]{1,128}$/;
 
 interface NamespaceLoad {
   readonly name: string;
-  /** Bytes of this namespace's messages in flight, indexed by worker. */
+  /** Bytes of this namespace's messages in flight, by lane. */
   readonly bytesInFlight: (number | undefined)[];
 }
 
 interface Request {
   readonly partition: number;
-  readonly worker: number;
+  /** Index in `bytesInFlight`. */
+  readonly lane: number;
   readonly namespace: NamespaceLoad;
   readonly bytes: number;
   readonly id: string;
@@ -84,6 +90,7 @@ export interface LocalPartitionsPorts {
   readonly pool: WorkerPool;
   readonly partitions: number;
   readonly limits: NodeLimits;
+  readonly log: Pick<Log, "readRanges">;
   readonly health: NodeHealth;
   readonly outputs: Pick<RecentOutputs, "answer">;
   /** Undefined without a cluster. */
@@ -255,13 +262,14 @@ export class LocalPartitions implements PartitionCalls {
         input,
         wantsReply ? FLAG_WANTS_REPLY : 0,
       );
-      const worker = this.reserve(partition, namespace, envelope.length);
+      const worker = this.ports.pool.workerOf(partition);
+      const lane = this.reserve(partition, worker, namespace, envelope.length);
       const requestId = ++this.lastRequestId;
       const timer = wantsReply ? this.startTimeout(requestId, partition, id, timeoutMs) : undefined;
       const bytes = envelope.length;
       this.requests.set(requestId, {
         partition,
-        worker,
+        lane,
         namespace,
         bytes,
         id,
@@ -282,25 +290,39 @@ export class LocalPartitions implements PartitionCalls {
     });
   }
 
-  /** Counts the bytes as in flight, and returns the partition's worker. Throws if the partition accepts no message now. */
-  private reserve(partition: number, namespace: NamespaceLoad, bytes: number): number {
+  /**
+   * Counts the bytes as in flight, and returns their lane. Each worker has a second lane for large messages, which would leave no space for the
+   * small ones. Throws if the partition accepts no message now.
+   */
+  private reserve(
+    partition: number,
+    worker: number,
+    namespace: NamespaceLoad,
+    bytes: number,
+  ): number {
     const refusal = this.ports.health.messageRefusal(partition);
     if (refusal !== undefined) throw refusal;
-    const worker = this.ports.pool.workerOf(partition);
-    const inFlight = this.bytesInFlight[worker] ?? 0;
-    const max = this.ports.limits.inflightBytesMax;
-    const own = namespace.bytesInFlight[worker] ?? 0;
-    if (inFlight + bytes > max) {
-      const text = `${inFlight} bytes are in flight; limits.inflightBytesMax is ${max}.`;
+    const { limits } = this.ports;
+    const isLarge = bytes > SMALL_MESSAGE_BYTES_MAX;
+    const lane = 2 * worker + Number(isLarge);
+    const inFlight = this.bytesInFlight[lane] ?? 0;
+    const name =
+      isLarge && limits.sentBytesMax > limits.inflightBytesMax
+        ? "sentBytesMax"
+        : "inflightBytesMax";
+    const max = limits[name];
+    const own = namespace.bytesInFlight[lane] ?? 0;
+    if (inFlight + bytes > max && inFlight > 0) {
+      const text = `${inFlight} bytes are in flight; limits.${name} is ${max}.`;
       throw refusalError("OVERLOADED", text);
     }
     if (isOverShare(inFlight + bytes, own, max) && this.ports.hasAgentsOutside(namespace.name)) {
-      const text = `${own} bytes are in flight to the namespace ${namespace.name}. The rest of limits.inflightBytesMax is left to other namespaces.`;
+      const text = `${own} bytes are in flight to the namespace ${namespace.name}. The rest of limits.${name} is left to other namespaces.`;
       throw refusalError("OVERLOADED", text);
     }
-    this.bytesInFlight[worker] = inFlight + bytes;
-    namespace.bytesInFlight[worker] = own + bytes;
-    return worker;
+    this.bytesInFlight[lane] = inFlight + bytes;
+    namespace.bytesInFlight[lane] = own + bytes;
+    return lane;
   }
 
   private startTimeout(
@@ -325,8 +347,8 @@ export class LocalPartitions implements PartitionCalls {
     if (request === undefined) return undefined;
     this.requests.delete(requestId);
     clearTimeout(request.timer);
-    this.bytesInFlight[request.worker]! -= request.bytes;
-    request.namespace.bytesInFlight[request.worker]! -= request.bytes;
+    this.bytesInFlight[request.lane]! -= request.bytes;
+    request.namespace.bytesInFlight[request.lane]! -= request.bytes;
     return request;
   }
 
@@ -337,7 +359,24 @@ export class LocalPartitions implements PartitionCalls {
     }
   }
 
-  private finish({ id, partition, timer, resolve, reject }: Request, result: ClientResult): void {
+  private async finishLarge(
+    request: Request,
+    result: ClientResult & { kind: "reply" },
+  ): Promise<void> {
+    try {
+      const envelope = await readWhole(this.ports.log, request.partition, result.envelope);
+      this.finish(
+        request,
+        envelope ? { ...result, envelope } : { ...result, kind: "failure", ...REPLY_GONE },
+      );
+    } catch {
+      // The caller retries the ask with its id, and gets the reply then.
+      request.reject(unavailable(request.partition));
+    }
+  }
+
+  private finish(request: Request, result: ClientResult): void {
+    const { id, partition, timer, resolve, reject } = request;
     switch (result.kind) {
       case "accepted":
         this.accepted++;
@@ -347,6 +386,7 @@ export class LocalPartitions implements PartitionCalls {
           reject(new CaxtonError("ASK_TIMEOUT", `Message ${id} is durable, and has no reply yet.`));
         return;
       case "reply":
+        if (isStub(result.envelope, 0)) return void this.finishLarge(request, result);
         this.accepted++;
         resolve({
           id,

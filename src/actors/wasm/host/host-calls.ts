@@ -19,6 +19,7 @@ import type { TurnContext } from "./turn-context.ts";
 import { VARIANT_PREFIX } from "../../agent/flags.ts";
 import { requestReceiverOf } from "../../agent/request-receiver.ts";
 import { FLAG_TIMER, WANTED_TIMERS_CONFIG } from "../../message/envelope-codes.ts";
+import { BODY_BYTES_CONFIG } from "../../message/http-parts.ts";
 import { REQUESTS_TO_CONFIG } from "../../message/large-bodies.ts";
 import { cancelsAll, isTick } from "../../partition/turns/open-handlers.ts";
 import { variantNow, variantReplayed } from "../../partition/state/flags/actor-flags.ts";
@@ -142,6 +143,10 @@ export class HostCalls {
     const { config } = turn.revision.manifest;
     if (Object.hasOwn(config, name)) return Buffer.from(config[name]!);
     if (name === REQUESTS_TO_CONFIG) return Buffer.from(requestReceiverOf(turn.revision));
+    if (name === BODY_BYTES_CONFIG) {
+      const { messageBytesMax, sentBytesMax } = turn.revision.manifest.limits;
+      return sentBytesMax === undefined ? undefined : Buffer.from(String(messageBytesMax));
+    }
     if (!name.startsWith(VARIANT_PREFIX)) return undefined;
     const variant = this.variant(name.slice(VARIANT_PREFIX.length));
     return variant === undefined ? undefined : Buffer.from(variant);

@@ -41,6 +41,7 @@ import {
   isClientAsk,
 } from "../../message/envelope.ts";
 import { ACTOR_MESSAGE_ID_BYTES, writeMessageId } from "../../message/message-id.ts";
+import { isHttpAddress } from "../../message/served-by-node.ts";
 import { traceparentIn } from "../../partition/turns/message-trace.ts";
 import { exceed, trap } from "./turn-context.ts";
 import type { TurnContext } from "./turn-context.ts";
@@ -75,6 +76,9 @@ function isFromClient({ flags, envelope }: RootMessage, name: Buffer): boolean {
   const { sender, receiver } = envelopeParts(envelope, 0);
   return (flags & FLAG_CLIENT) !== 0 && envelope.subarray(sender, receiver).equals(name);
 }
+
+/** Space for the head of an HTTP request beyond `messageBytesMax`, so that its body can have the full size. */
+const HTTP_HEAD_BYTES = 64 * 1024;
 
 const NO_BYTES = Buffer.alloc(0);
 /** Appended to an address that has no key. Messages from clients get the same default key. */
@@ -231,8 +235,11 @@ export class HostMessages {
       trap("HOST_CALL_INVALID", "the draft's extensions are malformed");
     }
     // The same limits apply to messages of clients, so an agent can pass on everything that it receives.
-    const max = this.turn.revision.manifest.limits.messageBytesMax;
-    if (contentBytes > max) {
+    const { messageBytesMax: max, sentBytesMax } = this.turn.revision.manifest.limits;
+    const receiverAt = start + DRAFT_HEADER_BYTES;
+    const hasHttpHead = (): boolean =>
+      sentBytesMax !== undefined && isHttpAddress(bytes, receiverAt, receiverAt + receiverBytes);
+    if (contentBytes > max && (contentBytes > max + HTTP_HEAD_BYTES || !hasHttpHead())) {
       // Don't change this text: programs can read it, so the replay of an existing log would then differ from the original turn.
       exceed("messageBytesMax", "MESSAGE_TOO_LARGE", `a message of ${length} bytes passes ${max}`);
     }
@@ -290,7 +297,7 @@ export class HostMessages {
     const { actor } = this.turn;
     const { limits } = this.turn.revision.manifest;
     const { name, pendingBytes } = actor.agent;
-    if (pendingBytes > actor.mailboxBytesMax) {
+    if (pendingBytes > actor.mailboxBytesMax + actor.mailboxReserveBytes) {
       const at = draft + DRAFT_HEADER_BYTES;
       const receiver = bytes.toString("latin1", at, at + uint16At(bytes, draft + 4));
       // Appends "/" to the receiver, so that an address without a key also matches the agent's name.
@@ -338,7 +345,7 @@ export class HostMessages {
       receiverBytes +
       added.length +
       bodyBytes;
-    const entry = turn.reserve(kind, 0, hash, headerBytes + total);
+    const entry = turn.reserve(kind, 0, hash, headerBytes + total, contentBytes);
     let at = entry + headerBytes;
     const { view, bytes: out } = ring;
     view.setUint32(at, total, true);

@@ -23,6 +23,7 @@ import {
   HANDLER_FAILED,
   HANDLER_REFUSED,
 } from "../../message/effects.ts";
+import { sparedBytes } from "../../message/content-parts.ts";
 import type { EffectRing } from "../../message/effects.ts";
 import { withShortNames } from "../../contract/stack-frame.ts";
 import { LOG_ERROR, LOG_WARN } from "../../contract/watch.ts";
@@ -136,6 +137,9 @@ export class TurnContext {
   nowMs = 0;
   sendNo = 0;
   ringStart = 0;
+  /** Size of the contents that the turn has sent, and how much smaller its entry gets if they are logged in parts. */
+  private sentBytes = 0;
+  private sparedBytes = 0;
   turnIndex = 0;
   /**
    * The actor's key-value state in a replay; undefined if the turn is not replayed. A replay writes no log lines, and
@@ -217,6 +221,7 @@ export class TurnContext {
     this.refusedGrowth = undefined;
     this.revision = revision;
     this.ringStart = this.ring.cursor;
+    this.sentBytes = this.sparedBytes = 0;
     this.logLinesLeft = LOG_LINES_PER_TURN_MAX;
     this.openLine = undefined;
     this.traceHeader = undefined;
@@ -351,11 +356,19 @@ export class TurnContext {
     return start;
   }
 
-  reserve(kind: number, short: number, number: number, bytes: number): number {
+  /** `contentBytes` is the part of `bytes` that is the content of a message. */
+  reserve(kind: number, short: number, number: number, bytes: number, contentBytes = 0): number {
     const { ring } = this;
-    const limit = this.revision.manifest.limits.effectsBytesMax;
-    const used = ring.cursor - this.ringStart;
-    if (used + bytes + 3 > limit) {
+    const { effectsBytesMax: limit, sentBytesMax } = this.revision.manifest.limits;
+    const sent = this.sentBytes + contentBytes;
+    if (sentBytesMax !== undefined && sent > sentBytesMax) {
+      const text = `the contents that this turn sends pass ${sentBytesMax} bytes`;
+      exceed("sentBytesMax", "EFFECTS_TOO_LARGE", text);
+    }
+    // The effect with a stub may need more padding than that with the message.
+    const spared =
+      this.sparedBytes + (sentBytesMax === undefined ? 0 : sparedBytes(contentBytes) & ~3);
+    if (ring.cursor - this.ringStart + bytes + 3 - spared > limit) {
       exceed(
         "effectsBytesMax",
         "EFFECTS_TOO_LARGE",
@@ -363,6 +376,8 @@ export class TurnContext {
       );
     }
     this.charge(bytes * HOST_FUEL.effectByte);
+    this.sentBytes = sent;
+    this.sparedBytes = spared;
     return ring.reserve(kind, short, number, bytes);
   }
 

@@ -1,6 +1,11 @@
 /** A long turn and its actor as plain data, so that another thread can run the turn. */
 import { asBuffer, copyOf } from "../../../base/bytes.ts";
-import { Actor, Handler, type RootMessage } from "../../partition/state/actor.ts";
+import {
+  Actor,
+  Handler,
+  type RootMessage,
+  withoutLargeContent,
+} from "../../partition/state/actor.ts";
 import { AgentShare } from "../../partition/state/agent-share.ts";
 import { PendingMessage } from "../../partition/state/pending-message.ts";
 import { TurnLog } from "../../partition/state/turn-index.ts";
@@ -46,7 +51,7 @@ export interface LongTurnOutcome extends Omit<LongTurnResult, "memory"> {
 
 export function jobOf(turn: LongTurn): LongTurnJob {
   const { actor, message, revision, nowMs, seed, sendNo, idPrefix } = turn;
-  const { seq, flags, bytes, offset, length, logPosition, rootSeq } = message;
+  const { seq, flags, logPosition, rootSeq } = message;
   const { address, hash, stateBytes, timersFired } = actor;
   // Copies the bytes, because a view would be sent with the whole buffer to which it belongs.
   const state = [...actor.state].map(
@@ -58,14 +63,17 @@ export function jobOf(turn: LongTurn): LongTurnJob {
     seed,
     sendNo,
     idPrefix,
-    message: { seq, flags, bytes: copyOf(bytes, offset, length), logPosition, rootSeq },
+    message: { seq, flags, bytes: message.ownBytes(copyOf), logPosition, rootSeq },
     actor: {
       address,
       hash,
       stateBytes,
       timersFired,
       state: new Map(state),
-      handlers: [...actor.handlers.values()].map(({ root, replied }) => ({ root, replied })),
+      handlers: [...actor.handlers.values()].map(({ root, replied }) => ({
+        root: withoutLargeContent(root),
+        replied,
+      })),
       asks: [...actor.asks.keys()],
       timers: [...actor.timers.keys()],
       inboxMessages: actor.inbox.length,
@@ -88,11 +96,14 @@ export function planAlone(batch: TurnBatch, job: LongTurnJob): Actor {
 
 /** Returns the result of the batch's only turn, except for the actor's memory. */
 export function outcomeOf(batch: TurnBatch): Omit<LongTurnResult, "memory"> {
+  const { ring } = batch;
+  const [from, to] = [batch.ringFrom[0]!, batch.ringTo[0]!];
   return {
     failure: batch.failures.get(0),
     incident: batch.incidents.get(0),
     open: batch.status[0] === TURN_LEFT_OPEN,
-    effects: Buffer.from(batch.ring.bytes.subarray(batch.ringFrom[0], batch.ringTo[0])),
+    digest: ring.digest(from, to),
+    effects: ring.take(from, to),
     fuel: batch.fuel[0]!,
     tookMs: batch.tookMs[0]!,
     logs: batch.logs.map(({ level, text }) => ({ level, text })),

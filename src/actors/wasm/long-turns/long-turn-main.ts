@@ -64,7 +64,8 @@ freeUnused();
 port.on("message", (request: LongTurnRequest) => {
   const outcome = run(request);
   const copied = outcome.memory?.rest.content.buffer;
-  port.postMessage(outcome, copied === undefined ? [] : [copied as ArrayBuffer]);
+  const moved = [outcome.effects.buffer, ...(copied === undefined ? [] : [copied])];
+  port.postMessage(outcome, moved as ArrayBuffer[]);
   isUsed = true;
 });
 

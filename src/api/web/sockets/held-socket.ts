@@ -7,6 +7,8 @@
  * 3. A client that may resume gets the actor's close, and all before it. So the socket outlasts that close until the client answers it.
  * 4. An idle socket has no timer and no buffer. socket-table.ts calls `tick`.
  */
+import type { Duplex } from "node:stream";
+import { SMALL_MESSAGE_BYTES_MAX } from "../../../base/config/limit-bounds.ts";
 import type { WebSocket } from "ws";
 import {
   CLOSE_UNKNOWN,
@@ -41,6 +43,9 @@ import * as wire from "./wire.ts";
 const ALL_SOCKETS = `${SOCKET_PREFIX}*`;
 /** Bytes between two extra pings. The periodic ping waits behind all unread data, so a slow reader shows with these that it lives. */
 const PING_BYTES = 32 * 1024;
+const FRAGMENT_BYTES = 256 * 1024;
+/** Bytes of large frames that may wait for a client beyond `sockets.unreadBytesMax`. */
+const LARGE_BYTES_MAX = 64 * 1024 * 1024;
 export const LOST: wire.Close = { code: wire.CLOSE_LOST, reason: "" };
 /** Close codes by the errors of the package `ws`. */
 const FAULTS: Readonly<Record<string, number>> = {
@@ -79,6 +84,8 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
   /** Frames that wait for the handshake. Undefined after it. */
   #early: wire.Frame[] | undefined = [];
   #earlyBytes = 0;
+  /** Size of the large frames that have not left the node completely. */
+  #largeBytes = 0;
   /** True from the turn that opened the socket. Earlier broadcasts are not for it. */
   #hasBegun = false;
   /** Set when the connection has ended or is ending. `untilMs` is the end of the time to resume. */
@@ -169,12 +176,13 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
   }
 
   /** Called after the handshake. `greeting` is the first frame for a client of the subprotocol. */
-  attach(connection: WebSocket, greeting: wire.Frame): void {
+  attach(connection: WebSocket, stream: Duplex, greeting: wire.Frame): void {
     const early = this.facts.isResumable ? [greeting, ...this.#early!] : this.#early!;
     this.#connection = connection;
     this.#early = undefined;
     connection.on("message", (data, isBinary) => this.#received(data as Buffer, isBinary));
-    connection.on("pong", () => (this.#awaitsPong = false));
+    // Any bytes count as a pong, which may wait behind a large frame of the client.
+    stream.on("data", () => (this.#awaitsPong = false));
     // The package answers each ping, also of a client that reads nothing.
     connection.on("ping", () => this.#checkUnread());
     connection.on("error", ({ code = "" }: NodeJS.ErrnoException) =>
@@ -185,6 +193,7 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
       else if (this.#ended?.awaitsAnswer === true) this.#stopWaiting();
       else this.disconnect("client", { code, reason: reason.toString() });
     });
+    this.#largeBytes = 0;
     for (const frame of early) this.#write(frame);
     if (this.#ended !== undefined) this.#hangUp(this.#ended.close);
   }
@@ -309,10 +318,12 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
     else {
       this.#early.push(frame);
       this.#earlyBytes += frame.bytes.length;
+      if (frame.bytes.length > SMALL_MESSAGE_BYTES_MAX) this.#largeBytes += frame.bytes.length;
     }
   }
 
   #write({ bytes, isBinary }: wire.Frame): void {
+    if (bytes.length > SMALL_MESSAGE_BYTES_MAX) return this.#writeLarge(bytes, isBinary);
     this.#connection!.send(bytes, { binary: isBinary });
     this.#unpingedBytes += bytes.length;
     if (this.#unpingedBytes < PING_BYTES) return;
@@ -320,9 +331,22 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
     this.#connection!.ping();
   }
 
+  /** Sends fragments, so that pings can come between them. */
+  #writeLarge(bytes: Uint8Array, binary: boolean): void {
+    const connection = this.#connection!;
+    this.#largeBytes += bytes.length;
+    for (let at = 0; at < bytes.length; at += FRAGMENT_BYTES) {
+      const fin = at + FRAGMENT_BYTES >= bytes.length;
+      const sent = (): void => void (this.#largeBytes -= fin ? bytes.length : 0);
+      connection.send(bytes.subarray(at, at + FRAGMENT_BYTES), { binary, fin }, sent);
+      connection.ping();
+    }
+  }
+
   #checkUnread(): void {
     const { unreadBytesMax } = this.#limits;
-    if ((this.#connection?.bufferedAmount ?? this.#earlyBytes) <= unreadBytesMax) return;
+    const unread = this.#connection?.bufferedAmount ?? this.#earlyBytes;
+    if (unread - Math.min(this.#largeBytes, LARGE_BYTES_MAX) <= unreadBytesMax) return;
     const text = `The client has left more than ${unreadBytesMax} bytes unread (sockets.unreadBytesMax).`;
     this.refused(new CaxtonError("SUBSCRIBER_TOO_SLOW", text));
   }

@@ -67,7 +67,7 @@ export class Upgrades {
       const { socket, greeting } = await this.#open(admitted);
       const connection = handshake();
       if (connection === undefined) socket.lose();
-      else socket.attach(connection, greeting);
+      else socket.attach(connection, stream, greeting);
       record.succeeded();
     } catch (thrown) {
       const error = asCaxtonError(thrown);

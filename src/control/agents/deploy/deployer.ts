@@ -42,6 +42,7 @@ import {
   type BuildOutcome,
   buildRefusal,
   type BuildRequest,
+  earlierManifestOf,
   manifestOf,
   templateKeyOfCode,
   type Trial,
@@ -106,11 +107,12 @@ export class Deployer {
   }
 
   private compileManifest(request: DeployRequest): AgentManifest {
-    const { limits, partitions } = this.ports;
+    const { limits, partitions, controller } = this.ports;
     const manifest = manifestOf(request, limits);
     const findings = groupPartitionFindings(manifest, partitions.count);
     if (findings.length > 0) throw invalidManifest(findings);
-    return manifest;
+    if (supports(controller.clusterVersion, "largeContents")) return manifest;
+    return earlierManifestOf(request, limits) ?? manifest;
   }
 
   private async checkTopics(request: DeployRequest, manifest: AgentManifest): Promise<void> {
@@ -212,7 +214,11 @@ export class Deployer {
       wantsBundles,
       library: await this.libraryFor(before),
       keepsBundlerNames: !supports(this.ports.controller.clusterVersion, "upgradedMemories"),
-      choice: { ...unnamedLimits(request.manifest), deployed },
+      choice: {
+        ...unnamedLimits(request.manifest),
+        deployed,
+        earlier: earlierManifestOf(request, limits),
+      },
     });
     if (outcome.kind === "refused") throw buildRefusal(request, limits, outcome);
     const features = outcome.kind === "built" ? outcome.built.code.features : undefined;

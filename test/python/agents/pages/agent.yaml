@@ -3,6 +3,7 @@ kind: Agent
 metadata:
   name: pages
 spec:
+  limits: { memoryPagesMax: 320, sentBytesMax: 0 }
   http:
     - { method: POST, path: /digest, bodyBytesMax: 100000000 }
     - { method: ANY, path: /* }

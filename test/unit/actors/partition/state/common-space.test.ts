@@ -26,7 +26,7 @@ test.each([
       });
       store.add({ seq, envelope, logPosition: 0, code: "", reason: "", attempts: 1, atMs: 0 });
     }
-    const limits = { deadLettersMax: count, deadLetterBytesMax: bytes };
+    const limits = { deadLettersMax: count, deadLetterBytesMax: bytes, largeDeadLetterBytesMax: 0 };
     for (const seq of store.excess(limits, 100)) store.evict(seq);
     expect([...store.values()].map(({ seq }) => seq)).toEqual([0, 8, 9]);
     expect(store.bytesOf("flood")).toBe(2 * store.bytesOf("small/a"));
@@ -43,7 +43,7 @@ test("dead letters to invented namespaces count for their sender", () => {
     store.add({ seq, envelope, logPosition: 0, code, reason: "", attempts: 1, atMs: 0 });
   }
   store.countForSenders();
-  const limits = { deadLettersMax: 5, deadLetterBytesMax: Infinity };
+  const limits = { deadLettersMax: 5, deadLetterBytesMax: Infinity, largeDeadLetterBytesMax: 0 };
   expect(store.excess(limits, 100)).toEqual([2, 3, 4, 5, 6]);
 });
 

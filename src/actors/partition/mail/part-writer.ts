@@ -1,0 +1,172 @@
+/**
+ * Writes large contents to the log in parts, a few in each frame, so that other actors' entries don't wait for them (see
+ * ../../message/content-parts.ts).
+ *
+ * Owns the uploads in progress. They take turns, so a small one doesn't wait for a large one. A crash loses them, and nothing that was acknowledged.
+ */
+import { supports } from "../../../base/cluster-version.ts";
+import { Queue } from "../../../base/collections/queue.ts";
+import { ENTRY_RESERVE_BYTES, FRAME_BYTES_MAX } from "../../../base/config/limit-bounds.ts";
+import { hashAddressText } from "../../message/address.ts";
+import {
+  contentBytesOf,
+  encodeAbort,
+  encodePart,
+  encodeStub,
+  type LoggedPart,
+  PART_BYTES,
+  type PartHead,
+  partIdOf,
+  WHOLE_BYTES_MAX,
+} from "../../message/content-parts.ts";
+import { envelopeParts, receiverOf } from "../../message/envelope.ts";
+import { messageIdOf, sendNoOf } from "../../message/message-id.ts";
+import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
+import type { Mail, MailHost } from "./mail.ts";
+
+/** Bytes of parts in one frame. The log lets smaller frames of other partitions pass a frame that is larger. */
+const FRAME_SHARE_BYTES = 2 * PART_BYTES;
+/** Bytes of parts that another partition has not acknowledged. Messages of other actors to that partition wait behind them. */
+const WINDOW_BYTES = 6 * PART_BYTES;
+
+export interface LargeMessage extends Omit<PartHead, "id"> {
+  /** Must not change until the upload has ended. */
+  readonly envelope: Buffer;
+}
+
+export interface UploadRequest {
+  readonly messages: readonly LargeMessage[];
+  /** Asked before each part. If it returns false, the upload is aborted. */
+  isWanted(): boolean;
+  /** Gets a stub for each message, or undefined after an abort. The caller must log the stubs, or pass them to `abort`. */
+  done(stubs: Buffer[] | undefined): void;
+}
+
+interface Upload extends UploadRequest {
+  readonly stubs: Buffer[];
+  /** The parts so far of the message after those with a stub. */
+  current: { readonly head: PartHead; readonly parts: LoggedPart[] } | undefined;
+}
+
+/** Returns a message whose parts this partition assembles for `address`, which is one of its own. */
+export function assembledHere(envelope: Buffer, address = receiverOf(envelope)): LargeMessage {
+  return { envelope, sender: address, receiver: address, isRouted: true };
+}
+
+export class PartWriter {
+  readonly #host: MailHost;
+  readonly #mail: Mail;
+  readonly #uploads = new Queue<Upload>();
+  /** The outbox numbers and lengths of the newest parts, by destination partition. */
+  readonly #inFlight = new Map<number, { readonly n: number; readonly length: number }[]>();
+  #waitsForSpace = false;
+
+  constructor(host: MailHost, mail: Mail) {
+    this.#host = host;
+    this.#mail = mail;
+  }
+
+  /** Whether a message that no turn has sent must be logged in parts. */
+  isLarge(envelope: Buffer): boolean {
+    const { state, ports } = this.#host;
+    const bytes = contentBytesOf(envelope, 0);
+    if (bytes <= Math.max(WHOLE_BYTES_MAX, ports.limits.effectsBytesMax)) return false;
+    // No limit of an earlier cluster version allows a content beyond a frame, so the cluster has the version, even if the partition has not heard of it.
+    return (
+      supports(state.clusterVersion, "largeContents") ||
+      bytes > FRAME_BYTES_MAX - ENTRY_RESERVE_BYTES
+    );
+  }
+
+  upload(request: UploadRequest): void {
+    this.#host.enable("largeContents");
+    this.#uploads.push({ ...request, stubs: [], current: undefined });
+    this.#host.ports.schedule();
+  }
+
+  /** Called for stubs that will not be logged. */
+  abort(stubs: readonly Buffer[]): void {
+    for (const stub of stubs) this.#abort(partIdOf(stub, 0));
+  }
+
+  /** Called after a recovery. Aborts the uploads of the previous owner. */
+  resume(): void {
+    for (const id of [...this.#host.state.contents.outgoing.keys()]) this.#abort(id);
+  }
+
+  /** Called in each round of the worker's loop. A commit or an acknowledgement starts the next round. */
+  step(): void {
+    const uploads = this.#uploads;
+    for (let waiting = 0; waiting < uploads.length && !this.#waitsForSpace;) {
+      const upload = uploads.shift()!;
+      if (!upload.isWanted()) {
+        this.abort(upload.stubs);
+        if (upload.current !== undefined) this.#abort(upload.current.head.id);
+        upload.done(undefined);
+      } else if (this.#mayWrite(upload)) {
+        waiting = 0;
+        this.#writeNext(upload);
+      } else {
+        waiting++;
+        uploads.push(upload);
+      }
+    }
+  }
+
+  #mayWrite({ messages, stubs }: Upload): boolean {
+    const { state, frames } = this.#host;
+    if (frames.isQuiescing || frames.openFrame.partBytes >= FRAME_SHARE_BYTES) return false;
+    const destination = state.destinationOf(hashAddressText(messages[stubs.length]!.receiver));
+    const parts = this.#inFlight.get(destination) ?? [];
+    while (parts[0] !== undefined && parts[0].n < state.outbox(destination).firstN) parts.shift();
+    return parts.reduce((sum, { length }) => sum + length, 0) < WINDOW_BYTES;
+  }
+
+  #writeNext(upload: Upload): void {
+    const { state, frames } = this.#host;
+    const { messages, stubs } = upload;
+    const { envelope, ...fields } = messages[stubs.length]!;
+    const { head, parts } = (upload.current ??= {
+      head: { ...fields, id: messageIdOf(state.idPrefix, state.nextSendNo++) },
+      parts: [],
+    });
+    const from = envelopeParts(envelope, 0).content + parts.length * PART_BYTES;
+    const part = encodePart(head, envelope, from);
+    this.#waitsForSpace = true;
+    frames.whenSpace(SMALL_ENTRY_BYTES + part.length, () => {
+      this.#waitsForSpace = false;
+      parts.push({ position: this.#write(head, part), length: part.length });
+      frames.openFrame.partBytes += part.length;
+      if (from + PART_BYTES >= envelope.length) {
+        stubs.push(encodeStub(envelope, head.id, parts));
+        upload.current = undefined;
+      }
+      if (stubs.length < messages.length) this.#uploads.push(upload);
+      else upload.done(stubs);
+    });
+  }
+
+  #abort(id: string): void {
+    const { state, frames } = this.#host;
+    const { head } = state.contents.outgoing.get(id)!;
+    const abort = encodeAbort(head);
+    frames.whenSpace(SMALL_ENTRY_BYTES + abort.length, () => this.#write(head, abort));
+  }
+
+  /** Returns the part's log position. */
+  #write({ id, receiver, isRouted }: PartHead, part: Buffer): number {
+    const { state, frames } = this.#host;
+    const at = frames.writer.systemSend(sendNoOf(id), part, 0, part.length);
+    const position = frames.position(at);
+    state.contents.sent(part, 0, position);
+    if (!isRouted) return position;
+    const hash = hashAddressText(receiver);
+    this.#mail.routeLogged(frames.writer.bytes, at, part.length, hash);
+    const destination = state.destinationOf(hash);
+    if (destination !== state.id) {
+      const { newestN: n } = state.outbox(destination);
+      this.#inFlight.getOrInsert(destination, []).push({ n, length: part.length });
+    }
+    return position;
+  }
+}

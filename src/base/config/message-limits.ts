@@ -1,0 +1,42 @@
+/**
+ * The defaults of the limits for the size of messages. An operator or author who has limited the effects of a turn has meant the contents of its
+ * messages too, so large contents are then off until they are asked for.
+ */
+import { KIB, MIB } from "../quantities/units.ts";
+
+export const MESSAGE_LIMITS = {
+  messageBytesMax: 32 * MIB,
+  effectsBytesMax: 512 * KIB,
+  sentBytesMax: 256 * MIB,
+  largeDeadLetterBytesMax: 128 * MIB,
+};
+/** The default of `messageBytesMax` without large contents. */
+export const SMALL_CONTENT_BYTES = 256 * KIB;
+
+export type MessageLimits = Readonly<typeof MESSAGE_LIMITS>;
+
+export function messageLimits(given: {
+  readonly [Name in keyof MessageLimits | "deadLetterBytesMax"]?: number | undefined;
+}): MessageLimits {
+  const usual = MESSAGE_LIMITS;
+  const sentBytesMax =
+    given.sentBytesMax ?? (given.effectsBytesMax === undefined ? usual.sentBytesMax : 0);
+  const largest = Math.max(SMALL_CONTENT_BYTES, Math.min(usual.messageBytesMax, sentBytesMax));
+  return {
+    messageBytesMax: given.messageBytesMax ?? largest,
+    effectsBytesMax: given.effectsBytesMax ?? usual.effectsBytesMax,
+    sentBytesMax,
+    largeDeadLetterBytesMax:
+      given.largeDeadLetterBytesMax ??
+      (given.deadLetterBytesMax === undefined ? usual.largeDeadLetterBytesMax : 0),
+  };
+}
+
+/** Returns the limit for a content that must fit into a frame: of a NATS client, or of an agent that can't send large contents. */
+export function smallContentBytesMax({
+  messageBytesMax,
+  effectsBytesMax,
+}: Pick<MessageLimits, "messageBytesMax" | "effectsBytesMax">): number {
+  if (messageBytesMax <= effectsBytesMax) return messageBytesMax;
+  return Math.min(SMALL_CONTENT_BYTES, effectsBytesMax);
+}
