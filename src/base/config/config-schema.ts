@@ -149,7 +149,7 @@ const limitsSchema = z
       .optional()
       .meta({
         description: "Size of a message's content.",
-        defaultText: `${MESSAGE_LIMITS.messageBytesMax}; ${SMALL_CONTENT_BYTES} if limits.sentBytesMax is 0`,
+        defaultText: `${MESSAGE_LIMITS.messageBytesMax}, at most limits.sentBytesMax; ${SMALL_CONTENT_BYTES} if limits.sentBytesMax is 0`,
         ...RELOADABLE,
       }),
     effectsBytesMax: z
@@ -170,7 +170,7 @@ const limitsSchema = z
       .meta({
         description:
           "Size of the contents of all messages and HTTP requests of one turn. With 0, they count as effects instead.",
-        defaultText: `${MESSAGE_LIMITS.sentBytesMax}; 0 if limits.effectsBytesMax is set`,
+        defaultText: `${MESSAGE_LIMITS.sentBytesMax}, at most a quarter of a partition's log; 0 if limits.effectsBytesMax is set`,
       }),
     fuelPerMessageMax: fuelBound(
       String(FUEL_BOUNDS.fuelPerMessageMax),

@@ -176,7 +176,7 @@ function compileConfig(
       ...value.limits,
       fuelPerMessageMax: fuelPerMessageMax ?? FUEL_BOUNDS.fuelPerMessageMax,
       interpretedFuelMax: interpretedFuelMax ?? FUEL_BOUNDS.interpretedFuelMax,
-      ...messageLimits(value.limits),
+      ...messageLimits(value.limits, logBytesOf(value)),
       ...memoryLimits(value.limits, workers, value.partitions.count, hard.bytes),
     },
     snapshots: { ...value.snapshots, logBytesMax: value.snapshots.logBytesMax ?? logShare(value) },
@@ -218,6 +218,15 @@ function isGiven(raw: unknown, { path, defaultText }: Setting): boolean {
  */
 function logShare({ storage, partitions }: z.output<typeof configSchema>): number {
   return Math.min(LOG_BYTES, Math.floor(storage.sizeBytesMax / partitions.count / 4));
+}
+
+/** Returns the size of the embedded log, or of one log stream: in a cluster each partition has its own, and otherwise sixteen share one. */
+function logBytesOf({ storage, partitions, cluster }: z.output<typeof configSchema>): number {
+  if (storage.engine === "embedded") return storage.sizeBytesMax;
+  const streams = compileCluster(cluster).enabled
+    ? partitions.count
+    : Math.ceil(partitions.count / 16);
+  return storage.sizeBytesMax / streams;
 }
 
 const RETAINED_BYTES = 512 * 1024 * 1024;

@@ -15,12 +15,18 @@ export const SMALL_CONTENT_BYTES = 256 * KIB;
 
 export type MessageLimits = Readonly<typeof MESSAGE_LIMITS>;
 
-export function messageLimits(given: {
-  readonly [Name in keyof MessageLimits | "deadLetterBytesMax"]?: number | undefined;
-}): MessageLimits {
+/** A log must have space for the contents of a turn as they are sent and as they arrive, besides its other entries. */
+const LOG_BYTES_PER_SENT_BYTE = 4;
+
+/** `logBytes` is the size of the smallest log that partitions share. */
+export function messageLimits(
+  given: { readonly [Name in keyof MessageLimits | "deadLetterBytesMax"]?: number | undefined },
+  logBytes: number,
+): MessageLimits {
   const usual = MESSAGE_LIMITS;
-  const sentBytesMax =
-    given.sentBytesMax ?? (given.effectsBytesMax === undefined ? usual.sentBytesMax : 0);
+  const fitting = Math.min(usual.sentBytesMax, Math.floor(logBytes / LOG_BYTES_PER_SENT_BYTE));
+  const isOff = given.effectsBytesMax !== undefined || fitting <= usual.effectsBytesMax;
+  const sentBytesMax = given.sentBytesMax ?? (isOff ? 0 : fitting);
   const largest = Math.max(SMALL_CONTENT_BYTES, Math.min(usual.messageBytesMax, sentBytesMax));
   return {
     messageBytesMax: given.messageBytesMax ?? largest,

@@ -236,9 +236,11 @@ class CheckpointWriter {
   }
 
   private surveyParts(): void {
-    const { contents, clients, time } = this.state;
+    const { contents, clients, time, local, logFloor } = this.state;
     const servedMs = Math.max(time.entryMs, time.elapsedMs) - time.pausedMs;
-    this.logFloor = Math.min(this.logFloor, contents.oldestFrame, clients.oldestFrame(servedMs));
+    const ofContents = local.isLogFull ? Infinity : contents.oldestFrame;
+    const oldest = Math.min(ofContents, clients.oldestFrame(servedMs));
+    this.logFloor = Math.min(this.logFloor, Math.max(logFloor, oldest));
   }
 
   private surveyOutbox(outbox: Outbox): void {

@@ -332,6 +332,7 @@ export class Checkpointer {
     const log = frames.boundary;
     if (log === undefined) return;
     this.upkeep.commit();
+    state.local.isLogFull = this.ports.isLogFull();
     const { content, logFloor, packs, oldestTurn, revisions } = writeCheckpoint(state, log);
     state.revisions.captured(revisions);
     state.logFloor = Math.max(state.logFloor, logFloor);

@@ -149,7 +149,8 @@ export class ClientIds {
   /** Returns the oldest frame with a part of a reply that is still within its window, or Infinity. */
   oldestFrame(nowMs: number): number {
     if (!this.mayHaveStubs) return Infinity;
-    const frames = this.values()
+    // The client of a superseded ask has its reply.
+    const frames = [...this.series.entries.values(), ...this.entries.values()]
       .filter(({ keptFromMs }) => keptFromMs + this.settings.dedupWindowMs > nowMs)
       .flatMap((entry) => [stubOf(entry)].filter((stub) => stub !== undefined))
       .map((stub) => sequenceOf(partsOf(stub, 0)[0]!.position));

@@ -4,7 +4,7 @@
  *
  * 1. A content is `outgoing` in the partition that has written its parts, and `incoming` in that of their receiver, which may be the same.
  * 2. Each content ends with its stub or with an abort. A new owner aborts the outgoing contents of the previous one.
- * 3. The log is not trimmed beyond the first part of such a content.
+ * 3. The log keeps the parts that its readers will need, unless it is full. The content could otherwise never be completed.
  */
 import { minOf } from "../../../base/collections/long-lists.ts";
 import type { BinaryReader, BinaryWriter } from "../../message/binary.ts";
@@ -39,11 +39,11 @@ export class PartialContents {
   readonly incoming = new Map<string, Incoming>();
   readonly outgoing = new Map<string, Outgoing>();
 
-  /** Number of the oldest frame with a part, or Infinity. */
+  /** Number of the oldest frame with a part that is read from this log, or Infinity. */
   get oldestFrame(): number {
     const positions = [
       ...this.incoming.values().flatMap(({ parts }) => parts.map(({ position }) => position)),
-      ...this.outgoing.values().map(({ position }) => position),
+      ...this.outgoing.values().flatMap(({ head, position }) => (head.isRouted ? [] : [position])),
     ];
     return minOf(positions.filter((position) => position !== TRIMMED_POSITION).map(sequenceOf));
   }

@@ -238,7 +238,7 @@ export class TurnBatch {
     return result.memory;
   }
 
-  /** Whether the turn has sent more than fits into a frame. It is then its actor's last one in the batch (see held-turns.ts). */
+  /** Whether the turn has sent more than fits into a frame. It is then its actor's last one in the batch (see deferred-turns.ts). */
   isLarge(i: number): boolean {
     const { effectsBytesMax } = this.actors[i]!.revision.manifest.limits;
     return this.ringTo[i]! - this.ringFrom[i]! > effectsBytesMax;

@@ -28,7 +28,7 @@ import type { Account } from "./fair-shares.ts";
 import type { FramePipeline } from "../frames/frame-pipeline.ts";
 import { CreditWaits } from "./credit-waits.ts";
 import { Endings } from "./endings.ts";
-import { HeldTurns } from "./held-turns.ts";
+import { DeferredTurns } from "./deferred-turns.ts";
 import { HostFailures } from "./host-failures.ts";
 import { LongTurns } from "./long-turns.ts";
 import { checkHeadroom } from "./memory-headroom.ts";
@@ -90,7 +90,7 @@ export class Turns {
   private readonly outbox: OutboxShares;
   private readonly ready: ReadyQueue;
   private readonly longTurns: LongTurns;
-  private readonly held: HeldTurns;
+  private readonly deferred: DeferredTurns;
   private readonly growth: StoredGrowth;
   private readonly credit: CreditWaits;
   private needReplay: Actor[] = [];
@@ -110,7 +110,7 @@ export class Turns {
     this.hostFailures = new HostFailures(host);
     this.endings = new Endings(host);
     this.longTurns = new LongTurns(host);
-    this.held = new HeldTurns(host, { keepInLog: (message) => this.keepInLog(message) });
+    this.deferred = new DeferredTurns(host, { keepInLog: (message) => this.keepInLog(message) });
     this.counter = { idPrefix: host.state.idPrefix, nextSendNo: 0, freeBytes: 0 };
   }
 
@@ -170,7 +170,7 @@ export class Turns {
     const { upgrades, pressure } = this.host;
     actor.isQueued = false;
     if (actor.phase.kind !== "ready") return false;
-    this.held.drop(actor);
+    this.deferred.drop(actor);
     if (actor.isEnding && this.endings.review(actor)) {
       actor.phase = IDLE;
       this.endings.advance(actor);
@@ -239,7 +239,7 @@ export class Turns {
     const isWatched = this.credit.watch(actor) || mayNotGrow;
     if (this.longTurns.tryStart(actor, next)) return;
     const single = actor.handlers.size > 0 || actor.answers.length > 0 || actor.guardedTurns > 0;
-    // The turn of a large message may be held, and no later turn must run in its memory.
+    // The turn of a large message may be deferred, and no later turn must run in its memory.
     const most = single || isWatched || actor.isEnding || next.isAssembled ? 1 : QUANTUM;
     let message: PendingMessage | undefined = next;
     for (let k = 0; k < most && message !== undefined && !batch.isFull; k++) {
@@ -391,16 +391,16 @@ export class Turns {
       batch.isLarge(i) && end - start > actor.revision.manifest.limits.effectsBytesMax;
     const lacksParts = message.isAssembled && message.isBelow(this.state.logFloor);
     if (isLogged && (sendsLarge || lacksParts))
-      return this.hold(turn, changed ?? ring.take(from, to));
+      return this.defer(turn, changed ?? ring.take(from, to));
     this.host.oldWork.turn(turn, effects, start, end);
     if (isLogged) this.log(turn, effects, start, end);
     else this.finish(turn, effects, start, end, this.mail.unlogged);
   }
 
-  private hold(turn: FinishedTurn, whole: Buffer): void {
+  private defer(turn: FinishedTurn, whole: Buffer): void {
     const { actor, message } = turn;
     const { clock, oldWork, ports, upgrades } = this.host;
-    this.held.hold(actor, message, whole, (effects) => {
+    this.deferred.defer(actor, message, whole, (effects) => {
       oldWork.turn(turn, effects, 0, effects.length);
       this.write({ ...turn, elapsedMs: clock.elapsedMs() }, effects, 0, effects.length);
       ports.memory.ran(actor);

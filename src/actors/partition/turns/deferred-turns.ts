@@ -1,14 +1,14 @@
 /**
- * Holds the result of a turn back while its large contents are logged in parts (see ../mail/part-writer.ts). These are the contents that it sends,
+ * Defers the result of a turn while its large contents are logged in parts (see ../mail/part-writer.ts). These are the contents that it sends,
  * and its own message if the log has lost that.
  *
- * Owns the held turns. As with a long turn, the partition's state does not include the turn meanwhile, and other actors go on.
+ * Owns the deferred turns. As with a long turn, the partition's state does not include the turn meanwhile, and other actors go on.
  * 1. The actor's live memory includes the turn, so the actor gets no snapshot and no other turn.
  * 2. If the actor changes meanwhile, the result and that memory are dropped, and the message is handled again.
  */
 import { uint32At } from "../../../base/bytes.ts";
 import { TURN_OVERHEAD_BYTES } from "../../../storage/frame-codec.ts";
-import { contentBytesOf, sparedBytes } from "../../message/content-parts.ts";
+import { contentBytesOf, partsOf, sparedBytes } from "../../message/content-parts.ts";
 import { effectOffsets, sentMessageAt } from "../../message/effects.ts";
 import { FLAG_CLIENT } from "../../message/envelope-codes.ts";
 import { envelopeFlags, receiverOf } from "../../message/envelope.ts";
@@ -16,15 +16,19 @@ import { servedByNode } from "../../message/served-by-node.ts";
 import { assembledHere, type LargeMessage } from "../mail/part-writer.ts";
 import { type Actor, IDLE } from "../state/actor.ts";
 import type { PendingMessage } from "../state/pending-message.ts";
+import { sequenceOf } from "../state/turn-index.ts";
 import { type ActorBefore, actorBefore, isAsBefore } from "./long-turns.ts";
 import type { TurnHost } from "./turn-host.ts";
 
-export interface HeldTurnsPorts {
+/** The delay is random, so that turns which have filled the log together don't do so again. */
+const RETRY_MS_MAX = 3000;
+
+export interface DeferredTurnsPorts {
   /** Logs a message that was not logged in parts again, if its frame may be trimmed. */
   keepInLog(message: PendingMessage): void;
 }
 
-interface Held extends ActorBefore {
+interface Deferred extends ActorBefore {
   /** Writes the turn's entry. The open frame has space for it. */
   readonly write: (effects: Buffer) => void;
 }
@@ -35,40 +39,43 @@ interface Sent extends LargeMessage {
   readonly envelopeAt: number;
 }
 
-export class HeldTurns {
+export class DeferredTurns {
   readonly #host: TurnHost;
-  readonly #ports: HeldTurnsPorts;
-  readonly #held = new Map<Actor, Held>();
+  readonly #ports: DeferredTurnsPorts;
+  readonly #turns = new Map<Actor, Deferred>();
 
-  constructor(host: TurnHost, ports: HeldTurnsPorts) {
+  constructor(host: TurnHost, ports: DeferredTurnsPorts) {
     this.#host = host;
     this.#ports = ports;
   }
 
   /** Called for a turn that has just run. `effects` must not change afterwards. */
-  hold(actor: Actor, message: PendingMessage, effects: Buffer, write: Held["write"]): void {
-    const held: Held = { ...actorBefore(actor, message), write };
-    actor.phase = held.phase;
+  defer(actor: Actor, message: PendingMessage, effects: Buffer, write: Deferred["write"]): void {
+    const deferred: Deferred = { ...actorBefore(actor, message), write };
+    actor.phase = deferred.phase;
     actor.unwritten++;
-    this.#held.set(actor, held);
+    this.#turns.set(actor, deferred);
     const large = this.#largest(actor, effects);
-    this.#upload(held, large, [], (stubs) => {
+    this.#upload(deferred, large, [], (stubs) => {
       const logged = withStubs(effects, large, stubs);
-      const isRoutedAsBefore = (): boolean =>
-        large.every((each) => this.#routeOf(actor, each.envelope).receiver === each.receiver);
-      this.#keepMessage(held, stubs, () => this.#write(held, logged, stubs, isRoutedAsBefore));
+      const { state } = this.#host;
+      const isUsable = (sent: Sent, i: number): boolean =>
+        this.#routeOf(actor, sent.envelope).receiver === sent.receiver &&
+        (sent.isRouted || sequenceOf(partsOf(stubs[i]!, 0)[0]!.position) >= state.logFloor);
+      const mayWrite = (): boolean => large.every(isUsable) && !message.isBelow(state.logFloor);
+      this.#keepMessage(deferred, stubs, () => this.#write(deferred, logged, stubs, mayWrite));
     });
   }
 
-  /** Drops the actor's held turn, if it has one. Called before the actor runs anything else. */
+  /** Drops the actor's deferred turn, if it has one. Called before the actor runs anything else. */
   drop(actor: Actor): void {
-    const held = this.#held.size === 0 ? undefined : this.#held.get(actor);
-    if (held === undefined) return;
+    const deferred = this.#turns.size === 0 ? undefined : this.#turns.get(actor);
+    if (deferred === undefined) return;
     const { ports, crashSuspects, turns } = this.#host;
-    this.#held.delete(actor);
+    this.#turns.delete(actor);
     actor.unwritten--;
-    if (actor.live === held.live) ports.executor.drop(actor);
-    if (actor.phase === held.phase) actor.phase = IDLE;
+    if (actor.live === deferred.live) ports.executor.drop(actor);
+    if (actor.phase === deferred.phase) actor.phase = IDLE;
     crashSuspects.postponed(actor);
     turns.wake(actor);
   }
@@ -101,7 +108,7 @@ export class HeldTurns {
 
   /** Logs the parts of `messages`. `earlier` has the turn's other stubs, which are aborted with these. */
   #upload(
-    held: Held,
+    deferred: Deferred,
     messages: readonly LargeMessage[],
     earlier: readonly Buffer[],
     then: (stubs: Buffer[]) => void,
@@ -109,18 +116,18 @@ export class HeldTurns {
     if (messages.length === 0) return then([]);
     this.#host.mail.parts.upload({
       messages,
-      isWanted: () => this.#isCurrent(held),
-      done: (stubs) => (stubs === undefined ? this.#abandon(held, earlier) : then(stubs)),
+      isWanted: () => this.#isCurrent(deferred),
+      done: (stubs) => (stubs === undefined ? this.#abandon(deferred, earlier) : then(stubs)),
     });
   }
 
   /** Logs the turn's own message again if a replay could not read it. No checkpoint comes between that and the entry that `then` queues. */
-  #keepMessage(held: Held, earlier: readonly Buffer[], then: () => void): void {
+  #keepMessage(deferred: Deferred, earlier: readonly Buffer[], then: () => void): void {
     const { state, frames, mail } = this.#host;
-    const { message } = held;
+    const { message } = deferred;
     if (!message.isAssembled) this.#ports.keepInLog(message);
     if (!message.isAssembled || !message.isBelow(state.logFloor)) return then();
-    this.#upload(held, [assembledHere(message.bytes)], earlier, ([stub]) => {
+    this.#upload(deferred, [assembledHere(message.bytes)], earlier, ([stub]) => {
       frames.whenSpace(TURN_OVERHEAD_BYTES + stub!.length, () => {
         if (message.consumed) return mail.parts.abort([stub!]);
         const at = frames.writer.moved(message.seq, stub!, 0, stub!.length);
@@ -130,27 +137,39 @@ export class HeldTurns {
     });
   }
 
-  #write(held: Held, effects: Buffer, stubs: readonly Buffer[], isRouted: () => boolean): void {
-    const { frames, waker } = this.#host;
-    const { actor } = held;
+  /** `mayWrite` is false if a receiver has changed its durability, or if a full log has lost parts. */
+  #write(
+    deferred: Deferred,
+    effects: Buffer,
+    stubs: readonly Buffer[],
+    mayWrite: () => boolean,
+  ): void {
+    const { frames, waker, clock, ports } = this.#host;
+    const { actor } = deferred;
     const write = (): void => {
-      if (!this.#isCurrent(held) || !isRouted()) return this.#abandon(held, stubs);
-      this.#held.delete(actor);
+      if (!this.#isCurrent(deferred)) return this.#abandon(deferred, stubs);
+      if (!mayWrite()) {
+        const retryAtMs = clock.servedMs() + (ports.random.nextUint32() % RETRY_MS_MAX);
+        actor.phase = { kind: "backoff", retryAtMs };
+        this.#host.backOff(actor, retryAtMs);
+        return this.#abandon(deferred, stubs);
+      }
+      this.#turns.delete(actor);
       actor.unwritten--;
       actor.phase = IDLE;
-      held.write(effects);
+      deferred.write(effects);
     };
     const isReady = (): boolean => waker.knowsReceivers(effects, 0, effects.length);
     frames.whenSpace(TURN_OVERHEAD_BYTES + effects.length, write, isReady);
   }
 
-  #isCurrent(held: Held): boolean {
-    return this.#held.get(held.actor) === held && isAsBefore(held);
+  #isCurrent(deferred: Deferred): boolean {
+    return this.#turns.get(deferred.actor) === deferred && isAsBefore(deferred);
   }
 
-  #abandon(held: Held, stubs: readonly Buffer[]): void {
+  #abandon(deferred: Deferred, stubs: readonly Buffer[]): void {
     this.#host.mail.parts.abort(stubs);
-    if (this.#held.get(held.actor) === held) this.drop(held.actor);
+    if (this.#turns.get(deferred.actor) === deferred) this.drop(deferred.actor);
   }
 }
 
