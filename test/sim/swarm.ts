@@ -156,6 +156,7 @@ export function drawSwarm(seed: number): Swarm {
       effectsBytesMax: hasLarge ? 1500 : 8192,
       sentBytesMax: 0,
       largeDeadLetterBytesMax: 0,
+      largeInflightBytesMax: 200_000,
       fuelPerMessageMax: 1,
       interpretedFuelMax: 1,
       frameBytesMax,

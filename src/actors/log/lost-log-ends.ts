@@ -71,5 +71,19 @@ export async function checkLogEnd(
   }
   if (!isLossAccepted) return undefined;
   const sendNoMin = sendNoMinOf({ restoredAtS: Math.floor(ports.clock.wallMs() / 1000) });
-  return { kind: "skip-lost", received, sent, sendNoMin };
+  const intact = stillSending(own, others).filter(
+    (id) => !received.some(([other]) => other === id),
+  );
+  return { kind: "skip-lost", received, sent, sendNoMin, intact };
+}
+
+/** Returns the partitions that have further messages for `own`. Only these can have the stub or abort of an unfinished large content. */
+function stillSending(own: LogEnd, others: readonly LogEnd[]): number[] {
+  const cursors = new Map(own.cursors);
+  const hasMore = ({ partition, sent }: LogEnd): boolean =>
+    sent.some(
+      ({ destination, newestN }) =>
+        destination === own.partition && newestN > (cursors.get(partition) ?? 0),
+    );
+  return others.filter(hasMore).map(({ partition }) => partition);
 }

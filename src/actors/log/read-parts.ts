@@ -1,8 +1,9 @@
 /** Reads a large message from the log, for the readers that get its stub (see ../message/content-parts.ts). */
+import { invariant } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { hasCode } from "../../base/errors.ts";
 import type { Log } from "../../storage/index.ts";
-import { Assembly, partsOf } from "../message/content-parts.ts";
+import { Assembly, headOfPart, isPart, partIdOf, partsOf } from "../message/content-parts.ts";
 import { rangeAt, TRIMMED_POSITION } from "../partition/state/turn-index.ts";
 
 /** Parts that are read and copied at once. Other work on the thread runs between two reads. */
@@ -23,6 +24,10 @@ export async function readWhole(
       const ranges = some.map(({ position, length }) => rangeAt(position, length));
       for (const bytes of await log.readRanges(partition, ranges)) {
         const part = asBuffer(bytes);
+        invariant(
+          isPart(part, 0) && headOfPart(part, 0).id === partIdOf(stub, 0),
+          "a stub lists its own parts",
+        );
         (assembly ??= Assembly.for(part, 0)).add(part, 0);
       }
     }

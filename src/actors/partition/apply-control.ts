@@ -7,6 +7,7 @@ import { pushAll } from "../../base/collections/long-lists.ts";
 import { invariant } from "../../base/assert.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
+import { hashAddressText } from "../message/address.ts";
 import { FLAG_CLIENT } from "../message/envelope-codes.ts";
 import { envelopeFlags } from "../message/envelope.ts";
 import { endQuarantine, unrepliedOf } from "./state/actor.ts";
@@ -149,12 +150,16 @@ function changeFlags(
   if (share !== undefined) updateFlags(share, { generation, rules });
 }
 
-function skipLost(state: PartitionState, { received, sent, sendNoMin }: SkipLost): void {
+function skipLost(
+  state: PartitionState,
+  { received, sent, sendNoMin, intact = [] }: SkipLost,
+): void {
   for (const [source, n] of received) state.cursors.set(source, n);
   for (const [destination, n] of sent) state.outboxes.set(destination, Outbox.restored(n, []));
   state.nextSendNo = Math.max(state.nextSendNo, sendNoMin);
-  // Their stubs or aborts may be among the lost messages.
-  state.contents.incoming.clear();
+  const { incoming } = state.contents;
+  for (const [id, { sender }] of incoming)
+    if (!intact.includes(state.destinationOf(hashAddressText(sender)))) incoming.delete(id);
 }
 
 function takeDeadLetter(

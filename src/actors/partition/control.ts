@@ -151,6 +151,8 @@ export interface SkipLost {
   readonly received: readonly (readonly [source: number, n: number])[];
   readonly sent: readonly (readonly [destination: number, n: number])[];
   readonly sendNoMin: number;
+  /** The partitions whose unfinished large contents can still be completed. Absent in entries of earlier releases. */
+  readonly intact?: readonly number[];
 }
 
 /** The feature that each kind needs. A new kind does not compile without an entry. "always" marks those of the first cluster version. */

@@ -82,7 +82,9 @@ export class PartitionPhases {
   }
 
   pause(partition: HostedPartition): void {
-    if (partition.phase === "open") partition.phase = "paused";
+    if (partition.phase !== "open") return;
+    partition.phase = "paused";
+    partition.processor.turns.deferred.makeSpace();
   }
 
   resume(partition: HostedPartition): void {
@@ -114,6 +116,7 @@ export class PartitionPhases {
     partition.catchUp.close();
     partition.processor.waker.readings.close();
     partition.upkeep.rewriter.close();
+    partition.processor.turns.deferred.close();
     for (const written of partition.processor.frames.unsaved)
       this.ports.partitionPorts.shares.saved(written);
     for (const actor of partition.processor.state.actors.withSaved()) actor.phase = IDLE;

@@ -14,6 +14,7 @@ import { retentionSchema, snapshotsSchema } from "./config-retention.ts";
 import { scriptLimits } from "./config-scripts.ts";
 import { type TlsConfig, tlsSchema } from "./config-tls.ts";
 import { EFFECTS_BYTES_MAX, FRAME_BYTES_MAX } from "./limit-bounds.ts";
+import { LARGE_BYTES_MIN, LARGE_DEAD_LETTER_BYTES, LARGE_INFLIGHT_BYTES } from "./memory-shares.ts";
 import { MESSAGE_LIMITS, SMALL_CONTENT_BYTES } from "./message-limits.ts";
 import { count, filePath, RELOADABLE } from "./setting-types.ts";
 
@@ -26,6 +27,17 @@ export const PARTITIONS_MAX = 256;
 function memoryShare(min: number, max: number, byDefault: number, description: string) {
   const defaultText = `${String(byDefault)}, less where limits.memoryBytesMax is below 6 GiB`;
   return z.int().min(min).max(max).optional().meta({ description, defaultText });
+}
+
+/** A limit for large messages, beside the limit `usual` for the others. */
+function largeShare(byDefault: number, usual: string, description: string) {
+  const defaultText = `${LARGE_BYTES_MIN} to ${byDefault}, depending on limits.memoryBytesMax; 0 if limits.${usual} is set`;
+  return z
+    .int()
+    .min(0)
+    .max(4 * GIB)
+    .optional()
+    .meta({ description, defaultText });
 }
 
 /** Returns true for HTTP URLs without user and password. `fetch` refuses URLs with them. */
@@ -149,7 +161,7 @@ const limitsSchema = z
       .optional()
       .meta({
         description: "Size of a message's content.",
-        defaultText: `${MESSAGE_LIMITS.messageBytesMax}, at most limits.sentBytesMax; ${SMALL_CONTENT_BYTES} if limits.sentBytesMax is 0`,
+        defaultText: `${MESSAGE_LIMITS.messageBytesMax}, at most limits.sentBytesMax and a limits.inflightBytesMax that is set; ${SMALL_CONTENT_BYTES} if limits.sentBytesMax is 0`,
         ...RELOADABLE,
       }),
     effectsBytesMax: z
@@ -218,7 +230,12 @@ const limitsSchema = z
       MIB,
       4 * GIB,
       64 * MIB,
-      "Size of client messages that have no answer yet, per worker. Messages above 1 MiB are counted separately, and may take limits.sentBytesMax if that is more.",
+      "Size of client messages that have no answer yet, per worker.",
+    ),
+    largeInflightBytesMax: largeShare(
+      LARGE_INFLIGHT_BYTES,
+      "inflightBytesMax",
+      "Further space per worker for client messages above 1 MiB, so that they don't block the small ones. An agent also starts no turns on a worker while more of its contents wait to be logged there. With 0, limits.inflightBytesMax applies to both.",
     ),
     subscriberBytesMax: count(
       64 * KIB,
@@ -288,16 +305,11 @@ const limitsSchema = z
       32 * MIB,
       "Size of the dead letters kept per partition. A partition that opens with more keeps that much.",
     ),
-    largeDeadLetterBytesMax: z
-      .int()
-      .min(0)
-      .max(GIB)
-      .optional()
-      .meta({
-        description:
-          "Further space per partition for dead letters above 1 MiB, so that they don't replace the small ones.",
-        defaultText: `${MESSAGE_LIMITS.largeDeadLetterBytesMax}; 0 if limits.deadLetterBytesMax is set`,
-      }),
+    largeDeadLetterBytesMax: largeShare(
+      LARGE_DEAD_LETTER_BYTES,
+      "deadLetterBytesMax",
+      "Further space per partition for dead letters above 1 MiB, so that they don't replace the small ones.",
+    ),
     outboxBytesMax: memoryShare(
       MIB,
       GIB,

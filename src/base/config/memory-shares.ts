@@ -28,6 +28,10 @@ const BLOB_CACHE_BYTES = 128 * MIB;
 const RECEIVING_BYTES = 64 * MIB;
 const INFLIGHT_BYTES = 64 * MIB;
 const PARTITION_BYTES = 32 * MIB;
+export const LARGE_INFLIGHT_BYTES = 256 * MIB;
+export const LARGE_DEAD_LETTER_BYTES = 128 * MIB;
+/** Space for one message of the largest size. */
+export const LARGE_BYTES_MIN = 50 * MIB;
 
 type MemoryLimits = Pick<
   NodeLimits,
@@ -36,8 +40,10 @@ type MemoryLimits = Pick<
   | "awakeActorBytesMax"
   | "receivingBytesMax"
   | "inflightBytesMax"
+  | "largeInflightBytesMax"
   | "clientIdBytesMax"
   | "deadLetterBytesMax"
+  | "largeDeadLetterBytesMax"
   | "outboxBytesMax"
 >;
 
@@ -58,14 +64,22 @@ export function memoryLimits(
   const free = freeBytes(memoryBytesMax, workers);
   const share = (most: number, owners: number): number =>
     Math.floor(Math.max(MIB, Math.min(most, (free * BUFFER_SHARE) / owners)));
+  // A limit that the operator has set includes the large messages.
+  const further = (setLimit: number | undefined, most: number, owners: number): number =>
+    setLimit === undefined ? Math.max(LARGE_BYTES_MIN, share(most, owners)) : 0;
   return {
     memoryBytesMax,
     liveActorBytesMax: given.liveActorBytesMax ?? Math.floor(free * LIVE_ACTORS_SHARE),
     awakeActorBytesMax: given.awakeActorBytesMax ?? Math.floor(free * AWAKE_ACTORS_SHARE),
     receivingBytesMax: given.receivingBytesMax ?? share(RECEIVING_BYTES, 1),
     inflightBytesMax: given.inflightBytesMax ?? share(INFLIGHT_BYTES, workers),
+    largeInflightBytesMax:
+      given.largeInflightBytesMax ?? further(given.inflightBytesMax, LARGE_INFLIGHT_BYTES, workers),
     clientIdBytesMax: given.clientIdBytesMax ?? share(PARTITION_BYTES, partitions),
     deadLetterBytesMax: given.deadLetterBytesMax ?? share(PARTITION_BYTES, partitions),
+    largeDeadLetterBytesMax:
+      given.largeDeadLetterBytesMax ??
+      further(given.deadLetterBytesMax, LARGE_DEAD_LETTER_BYTES, partitions),
     outboxBytesMax: given.outboxBytesMax ?? share(PARTITION_BYTES, partitions),
   };
 }

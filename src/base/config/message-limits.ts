@@ -8,7 +8,6 @@ export const MESSAGE_LIMITS = {
   messageBytesMax: 32 * MIB,
   effectsBytesMax: 512 * KIB,
   sentBytesMax: 256 * MIB,
-  largeDeadLetterBytesMax: 128 * MIB,
 };
 /** The default of `messageBytesMax` without large contents. */
 export const SMALL_CONTENT_BYTES = 256 * KIB;
@@ -20,21 +19,21 @@ const LOG_BYTES_PER_SENT_BYTE = 4;
 
 /** `logBytes` is the size of the smallest log that partitions share. */
 export function messageLimits(
-  given: { readonly [Name in keyof MessageLimits | "deadLetterBytesMax"]?: number | undefined },
+  given: { readonly [Name in keyof MessageLimits | "inflightBytesMax"]?: number | undefined },
   logBytes: number,
 ): MessageLimits {
   const usual = MESSAGE_LIMITS;
   const fitting = Math.min(usual.sentBytesMax, Math.floor(logBytes / LOG_BYTES_PER_SENT_BYTE));
   const isOff = given.effectsBytesMax !== undefined || fitting <= usual.effectsBytesMax;
   const sentBytesMax = given.sentBytesMax ?? (isOff ? 0 : fitting);
-  const largest = Math.max(SMALL_CONTENT_BYTES, Math.min(usual.messageBytesMax, sentBytesMax));
+  const largest = Math.max(
+    SMALL_CONTENT_BYTES,
+    Math.min(usual.messageBytesMax, sentBytesMax, given.inflightBytesMax ?? Infinity),
+  );
   return {
     messageBytesMax: given.messageBytesMax ?? largest,
     effectsBytesMax: given.effectsBytesMax ?? usual.effectsBytesMax,
     sentBytesMax,
-    largeDeadLetterBytesMax:
-      given.largeDeadLetterBytesMax ??
-      (given.deadLetterBytesMax === undefined ? usual.largeDeadLetterBytesMax : 0),
   };
 }
 

@@ -59,6 +59,9 @@ export interface WrittenCheckpoint {
 /** The partition that can read a checkpoint. */
 type Target = Pick<PartitionState, "id" | "partitions">;
 
+/** How long a large reply delays the trimming. A full log waits for its first delivery, and an erasure also for the usual retries. */
+const REPLY_MS_MAX = { "full-log": 3000, erasure: 120_000 };
+
 class CheckpointWriter {
   private readonly state: PartitionState;
   private readonly writer = new GradualWriter();
@@ -238,8 +241,14 @@ class CheckpointWriter {
   private surveyParts(): void {
     const { contents, clients, time, local, logFloor } = this.state;
     const servedMs = Math.max(time.entryMs, time.elapsedMs) - time.pausedMs;
-    const ofContents = local.isLogFull ? Infinity : contents.oldestFrame;
-    const oldest = Math.min(ofContents, clients.oldestFrame(servedMs));
+    const ofReplies = clients.oldestFrame(
+      servedMs,
+      local.trimsFor ? REPLY_MS_MAX[local.trimsFor] : Infinity,
+    );
+    const oldest = Math.min(
+      local.trimsFor === "full-log" ? Infinity : contents.oldestFrame,
+      ofReplies,
+    );
     this.logFloor = Math.min(this.logFloor, Math.max(logFloor, oldest));
   }
 

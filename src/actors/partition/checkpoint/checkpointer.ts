@@ -332,7 +332,8 @@ export class Checkpointer {
     const log = frames.boundary;
     if (log === undefined) return;
     this.upkeep.commit();
-    state.local.isLogFull = this.ports.isLogFull();
+    const forErasure = this.renewal.needsCheckpoint ? "erasure" : undefined;
+    state.local.trimsFor = this.ports.isLogFull() ? "full-log" : forErasure;
     const { content, logFloor, packs, oldestTurn, revisions } = writeCheckpoint(state, log);
     state.revisions.captured(revisions);
     state.logFloor = Math.max(state.logFloor, logFloor);

@@ -1,6 +1,6 @@
 /**
- * Accepts messages into mailboxes, and routes the messages that turns send. Its parts take messages from other partitions
- * (`relayed`), give actors the results of their HTTP requests (`http`), send failures in place of replies (`failures`), and log large contents (`parts`).
+ * Accepts messages into mailboxes, and routes the messages that turns send. `relayed` takes messages from other partitions, `http` gives
+ * actors the results of their HTTP requests, `failures` sends failures in place of replies, and `parts` logs large contents.
  */
 import type { ClusterFeature } from "../../../base/cluster-version.ts";
 import type { NodeLimits } from "../../../base/config/config-schema.ts";
@@ -128,7 +128,7 @@ export class Mail {
     if (kind === SOURCE_PARTITION) state.advanceCursor(source, n);
     if (isLate) return;
     if (kind === SOURCE_PARTITION && isStub(bytes, offset))
-      listParts(writer.bytes, at, state.contents.wholeOf(bytes, offset)?.parts ?? []);
+      listParts(writer.bytes, at, state.contents.partsHere(bytes, offset));
     this.delivered(
       state.deliver(writer.bytes, at, length, frames.position(at), false, loggedRefusal(flags)),
     );

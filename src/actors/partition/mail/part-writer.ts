@@ -2,9 +2,10 @@
  * Writes large contents to the log in parts, a few in each frame, so that other actors' entries don't wait for them (see
  * ../../message/content-parts.ts).
  *
- * Owns the uploads in progress. They take turns, so a small one doesn't wait for a large one. A crash loses them, and nothing that was acknowledged.
+ * Owns the uploads in progress. They take turns, so a short one doesn't wait for a long one. A crash loses them, and nothing that was acknowledged.
  */
 import { supports } from "../../../base/cluster-version.ts";
+import { sum } from "../../../base/collections/long-lists.ts";
 import { Queue } from "../../../base/collections/queue.ts";
 import { ENTRY_RESERVE_BYTES, FRAME_BYTES_MAX } from "../../../base/config/limit-bounds.ts";
 import { hashAddressText } from "../../message/address.ts";
@@ -28,6 +29,10 @@ import type { Mail, MailHost } from "./mail.ts";
 const FRAME_SHARE_BYTES = 2 * PART_BYTES;
 /** Bytes of parts that another partition has not acknowledged. Messages of other actors to that partition wait behind them. */
 const WINDOW_BYTES = 6 * PART_BYTES;
+
+/** Only a few uploads above this size are in progress at once, because their receivers and checkpoints have each unfinished content. */
+const SHORT_UPLOAD_BYTES_MAX = 32 * PART_BYTES;
+const LONG_UPLOADS_MAX = 2;
 
 export interface LargeMessage extends Omit<PartHead, "id"> {
   /** Must not change until the upload has ended. */
@@ -59,6 +64,9 @@ export class PartWriter {
   readonly #uploads = new Queue<Upload>();
   /** The outbox numbers and lengths of the newest parts, by destination partition. */
   readonly #inFlight = new Map<number, { readonly n: number; readonly length: number }[]>();
+  /** The long uploads that have not begun, oldest first. */
+  readonly #queued = new Queue<Upload>();
+  readonly #long = new Set<Upload>();
   #waitsForSpace = false;
 
   constructor(host: MailHost, mail: Mail) {
@@ -71,7 +79,7 @@ export class PartWriter {
     const { state, ports } = this.#host;
     const bytes = contentBytesOf(envelope, 0);
     if (bytes <= Math.max(WHOLE_BYTES_MAX, ports.limits.effectsBytesMax)) return false;
-    // No limit of an earlier cluster version allows a content beyond a frame, so the cluster has the version, even if the partition has not heard of it.
+    // No limit of an earlier cluster version allows a content beyond a frame, so the cluster has the version, even if the partition has not logged it yet.
     return (
       supports(state.clusterVersion, "largeContents") ||
       bytes > FRAME_BYTES_MAX - ENTRY_RESERVE_BYTES
@@ -80,7 +88,9 @@ export class PartWriter {
 
   upload(request: UploadRequest): void {
     this.#host.enable("largeContents");
-    this.#uploads.push({ ...request, stubs: [], current: undefined });
+    const isLong =
+      sum(request.messages.map(({ envelope }) => envelope.length)) > SHORT_UPLOAD_BYTES_MAX;
+    (isLong ? this.#queued : this.#uploads).push({ ...request, stubs: [], current: undefined });
     this.#host.ports.schedule();
   }
 
@@ -97,12 +107,17 @@ export class PartWriter {
   /** Called in each round of the worker's loop. A commit or an acknowledgement starts the next round. */
   step(): void {
     const uploads = this.#uploads;
+    while (this.#queued.length > 0 && this.#long.size < LONG_UPLOADS_MAX) {
+      const upload = this.#queued.shift()!;
+      this.#long.add(upload);
+      uploads.push(upload);
+    }
     for (let waiting = 0; waiting < uploads.length && !this.#waitsForSpace;) {
       const upload = uploads.shift()!;
       if (!upload.isWanted()) {
         this.abort(upload.stubs);
         if (upload.current !== undefined) this.#abort(upload.current.head.id);
-        upload.done(undefined);
+        this.#end(upload, undefined);
       } else if (this.#mayWrite(upload)) {
         waiting = 0;
         this.#writeNext(upload);
@@ -142,8 +157,13 @@ export class PartWriter {
         upload.current = undefined;
       }
       if (stubs.length < messages.length) this.#uploads.push(upload);
-      else upload.done(stubs);
+      else this.#end(upload, stubs);
     });
+  }
+
+  #end(upload: Upload, stubs: Buffer[] | undefined): void {
+    if (this.#long.delete(upload)) this.#host.ports.schedule();
+    upload.done(stubs);
   }
 
   #abort(id: string): void {

@@ -5,7 +5,9 @@
  * the number of the last accepted message from its partition.
  */
 import { copyOf } from "../../../base/bytes.ts";
+import { supports } from "../../../base/cluster-version.ts";
 import { ACCEPTED_OVERHEAD_BYTES, SOURCE_PARTITION } from "../../../storage/frame-codec.ts";
+import { isPart } from "../../message/content-parts.ts";
 import type { FramePipeline } from "../frames/frame-pipeline.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import type { Mail, MailHost } from "./mail.ts";
@@ -49,15 +51,22 @@ export class RelayedMail {
     if (n > cursor + 1) return "behind";
     this.cursors.set(source, n);
     const need = ACCEPTED_OVERHEAD_BYTES + length;
-    const { waker } = this.host;
-    if (this.frames.hasRelayedSpace(need) && waker.mayRelay(bytes, offset)) {
+    if (isPart(bytes, offset)) this.host.enable("largeContents");
+    if (this.frames.hasRelayedSpace(need) && this.mayWrite(bytes, offset)) {
       this.write(source, n, bytes, offset, length);
     } else {
       const copy = copyOf(bytes, offset, length);
       const write = (): void => this.write(source, n, copy, 0, length);
-      this.frames.whenRelayedSpace(need, write, () => waker.mayRelay(copy, 0));
+      this.frames.whenRelayedSpace(need, write, () => this.mayWrite(copy, 0));
     }
     return "taken";
+  }
+
+  /** A part waits for its cluster version, because a checkpoint of an earlier one would omit it. */
+  private mayWrite(bytes: Buffer, offset: number): boolean {
+    const lacksVersion =
+      isPart(bytes, offset) && !supports(this.state.clusterVersion, "largeContents");
+    return !lacksVersion && this.host.waker.mayRelay(bytes, offset);
   }
 
   private write(source: number, n: number, bytes: Buffer, offset: number, length: number): void {

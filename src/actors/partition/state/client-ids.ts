@@ -146,12 +146,13 @@ export class ClientIds {
     yield* this.entries.values();
   }
 
-  /** Returns the oldest frame with a part of a reply that is still within its window, or Infinity. */
-  oldestFrame(nowMs: number): number {
+  /** Returns the oldest frame with a part of a reply that is within its window and younger than `ageMsMax`, or Infinity. */
+  oldestFrame(nowMs: number, ageMsMax: number): number {
     if (!this.mayHaveStubs) return Infinity;
+    const keptMs = Math.min(this.settings.dedupWindowMs, ageMsMax);
     // The client of a superseded ask has its reply.
     const frames = [...this.series.entries.values(), ...this.entries.values()]
-      .filter(({ keptFromMs }) => keptFromMs + this.settings.dedupWindowMs > nowMs)
+      .filter(({ keptFromMs }) => keptFromMs + keptMs > nowMs)
       .flatMap((entry) => [stubOf(entry)].filter((stub) => stub !== undefined))
       .map((stub) => sequenceOf(partsOf(stub, 0)[0]!.position));
     const oldest = minOf(frames);

@@ -36,8 +36,8 @@ export class LocalSettings {
   limitsNewActors = false;
   /** Set by the owner while the newest checkpoint is at the size limit `snapshots.checkpointBytesMax`. */
   checkpointRefusal: QuotaRefusal | undefined = undefined;
-  /** Set by the owner before each checkpoint. */
-  isLogFull = false;
+  /** Why the log should be trimmed beyond the parts of large contents, if at all. Set by the owner before each checkpoint. */
+  trimsFor: "full-log" | "erasure" | undefined = undefined;
   /** Set by the owner while its node is short of storage or memory. */
   growthRefusals: GrowthRefusals = {};
   /** Set by the owner, which must have looked up each address that has no actor in memory. A recovery trusts the `wake` entries instead. */

@@ -70,6 +70,10 @@ export function withLostCallback(envelope: Buffer): Buffer {
   return copy;
 }
 
+function bytesOf(records: readonly DeadLetterRecord[]): number {
+  return sum(records.map(({ envelope }) => envelope.length));
+}
+
 export class DeadLetterStore {
   private readonly records = new Map<number, DeadLetterRecord>();
   bytes = 0;
@@ -126,19 +130,22 @@ export class DeadLetterStore {
     let bytes = this.countedBytes(limits);
     if (bytes > deadLetterBytesMax && this.largeBytes > limits.largeDeadLetterBytesMax) {
       const shares = Map.groupBy(this.large, ({ envelope }) => namespaceOf(receiverOf(envelope)));
-      return [
-        largestShare(shares, (all) => sum(all.map(({ envelope }) => envelope.length)))[0]!.seq,
-      ];
+      return [largestShare(shares, bytesOf)[0]!.seq];
     }
+    // Evicting a large letter would free no counted bytes.
+    const spared = bytes > deadLetterBytesMax ? this.large : new Set<DeadLetterRecord>();
     const namespaces = new Map(
-      Array.from(this.shares, ([name, { records, bytes }]) => {
-        return [name, { count: records.size, bytes, oldest: records.values() }];
+      Array.from(this.shares, ([name, share]) => {
+        const own = [...spared.intersection(share.records)];
+        const oldest = share.records.values().filter((record) => !spared.has(record));
+        const [count, ownBytes] = [share.records.size - own.length, share.bytes - bytesOf(own)];
+        return [name, { count, bytes: ownBytes, oldest }];
       }),
     );
     const seqs: number[] = [];
     while (seqs.length < countMax) {
       const measure = bytes > deadLetterBytesMax ? "bytes" : "count";
-      if (measure === "count" && this.size - seqs.length <= deadLettersMax) break;
+      if (measure === "count" && this.size - spared.size - seqs.length <= deadLettersMax) break;
       const largest = largestShare(namespaces, (share) => share[measure]);
       const { seq, envelope } = largest.oldest.next().value!;
       largest.count--;

@@ -15,10 +15,12 @@ import {
   type LoggedPart,
   type PartHead,
   partIdOf,
+  partsOf,
 } from "../../message/content-parts.ts";
 import { sequenceOf, TRIMMED_POSITION } from "./turn-index.ts";
 
 interface Incoming {
+  readonly sender: string;
   readonly receiver: string;
   readonly assembly: Assembly;
   readonly parts: LoggedPart[];
@@ -57,12 +59,13 @@ export class PartialContents {
 
   /** Called for each part or abort whose receiver is in this partition. */
   received(part: Buffer, offset: number, logged: LoggedPart): void {
-    const { id, receiver } = headOfPart(part, offset);
+    const { id, sender, receiver } = headOfPart(part, offset);
     if (isAbort(part, offset)) {
       this.incoming.delete(id);
       return;
     }
     const { assembly, parts } = this.incoming.getOrInsertComputed(id, () => ({
+      sender,
       receiver,
       assembly: Assembly.for(part, offset),
       parts: [],
@@ -76,6 +79,14 @@ export class PartialContents {
     const incoming = this.incoming.get(partIdOf(stub, offset));
     const envelope = incoming?.assembly.finish(stub, offset);
     return envelope && { envelope, parts: incoming!.parts };
+  }
+
+  /** Returns where this log has the parts of a stub. If some are lost, it has none. */
+  partsHere(stub: Buffer, offset: number): readonly LoggedPart[] {
+    return (
+      this.wholeOf(stub, offset)?.parts ??
+      partsOf(stub, offset).map(({ length }) => ({ position: TRIMMED_POSITION, length }))
+    );
   }
 
   /** Called when a stub has taken effect in this partition, or has left it. Returns the result of `wholeOf`. */
@@ -99,8 +110,8 @@ export class PartialContents {
   }
 
   write(writer: BinaryWriter): void {
-    writer.list(this.incoming, ([id, { receiver, assembly, parts }]) => {
-      for (const text of [id, receiver]) writer.latin1(text);
+    writer.list(this.incoming, ([id, { sender, receiver, assembly, parts }]) => {
+      for (const text of [id, sender, receiver]) writer.latin1(text);
       for (const number of [assembly.wholeBytes, assembly.contentAt]) writer.u32(number);
       writer.constantBlock(assembly.content);
       writeParts(writer, parts);
@@ -117,10 +128,10 @@ export class PartialContents {
 
   read(reader: BinaryReader): void {
     reader.list(() => {
-      const [id, receiver] = [reader.latin1(), reader.latin1()];
+      const [id, sender, receiver] = [reader.latin1(), reader.latin1(), reader.latin1()];
       const assembly = new Assembly(reader.u32(), reader.u32());
       assembly.append(reader.block());
-      this.incoming.set(id, { receiver, assembly, parts: readParts(reader) });
+      this.incoming.set(id, { sender, receiver, assembly, parts: readParts(reader) });
     });
     reader.list(() => {
       const [id, sender, receiver] = [reader.latin1(), reader.latin1(), reader.latin1()];

@@ -4,7 +4,7 @@
  *
  * Owns the deferred turns. As with a long turn, the partition's state does not include the turn meanwhile, and other actors go on.
  * 1. The actor's live memory includes the turn, so the actor gets no snapshot and no other turn.
- * 2. If the actor changes meanwhile, the result and that memory are dropped, and the message is handled again.
+ * 2. If the actor changes meanwhile or the log is full, the result and that memory are dropped, and the message is handled again.
  */
 import { uint32At } from "../../../base/bytes.ts";
 import { TURN_OVERHEAD_BYTES } from "../../../storage/frame-codec.ts";
@@ -17,11 +17,12 @@ import { assembledHere, type LargeMessage } from "../mail/part-writer.ts";
 import { type Actor, IDLE } from "../state/actor.ts";
 import type { PendingMessage } from "../state/pending-message.ts";
 import { sequenceOf } from "../state/turn-index.ts";
+import type { Account } from "./fair-shares.ts";
 import { type ActorBefore, actorBefore, isAsBefore } from "./long-turns.ts";
 import type { TurnHost } from "./turn-host.ts";
 
-/** The delay is random, so that turns which have filled the log together don't do so again. */
-const RETRY_MS_MAX = 3000;
+const FIRST_RETRY_MS = 1000;
+const RETRY_MS_MAX = 60_000;
 
 export interface DeferredTurnsPorts {
   /** Logs a message that was not logged in parts again, if its frame may be trimmed. */
@@ -29,8 +30,17 @@ export interface DeferredTurnsPorts {
 }
 
 interface Deferred extends ActorBefore {
+  readonly account: Account;
+  readonly bytes: number;
   /** Writes the turn's entry. The open frame has space for it. */
   readonly write: (effects: Buffer) => void;
+}
+
+/** Kept from a dropped turn of an actor until one is written. */
+interface Setback {
+  /** Upper bound of the next delay. */
+  delayMsMax: number;
+  mustWait: boolean;
 }
 
 /** A message that a turn sends, and the range of its effect. */
@@ -43,6 +53,7 @@ export class DeferredTurns {
   readonly #host: TurnHost;
   readonly #ports: DeferredTurnsPorts;
   readonly #turns = new Map<Actor, Deferred>();
+  readonly #setbacks = new WeakMap<Actor, Setback>();
 
   constructor(host: TurnHost, ports: DeferredTurnsPorts) {
     this.#host = host;
@@ -51,7 +62,9 @@ export class DeferredTurns {
 
   /** Called for a turn that has just run. `effects` must not change afterwards. */
   defer(actor: Actor, message: PendingMessage, effects: Buffer, write: Deferred["write"]): void {
-    const deferred: Deferred = { ...actorBefore(actor, message), write };
+    const account = this.#host.ports.shares.accountOf(actor.agent.name);
+    const deferred = { ...actorBefore(actor, message), write, account, bytes: effects.length };
+    account.deferredBytes += deferred.bytes;
     actor.phase = deferred.phase;
     actor.unwritten++;
     this.#turns.set(actor, deferred);
@@ -72,12 +85,47 @@ export class DeferredTurns {
     const deferred = this.#turns.size === 0 ? undefined : this.#turns.get(actor);
     if (deferred === undefined) return;
     const { ports, crashSuspects, turns } = this.#host;
-    this.#turns.delete(actor);
-    actor.unwritten--;
+    this.#remove(deferred);
+    this.#setbacks.getOrInsert(actor, { delayMsMax: FIRST_RETRY_MS, mustWait: false });
     if (actor.live === deferred.live) ports.executor.drop(actor);
     if (actor.phase === deferred.phase) actor.phase = IDLE;
     crashSuspects.postponed(actor);
     turns.wake(actor);
+  }
+
+  /** Called when the log is full. The log can be trimmed only after a snapshot of each actor, which needs its memory without the turn. */
+  makeSpace(): void {
+    const { state, turns } = this.#host;
+    for (const actor of [...this.#turns.keys()]) {
+      this.drop(actor);
+      this.#setbacks.get(actor)!.mustWait = true;
+    }
+    for (const actor of state.actors) {
+      const lacksMemory = actor.phase.kind === "ready" && actor.live === undefined;
+      if (lacksMemory && actor.hasMemory && this.#setbacks.has(actor)) turns.requestReplay(actor);
+    }
+  }
+
+  /** Returns the end of a delay, once for each turn that a full log has dropped. It is random, so that the same turns don't fill the log again. */
+  waitsUntil(actor: Actor): number | undefined {
+    const setback = this.#setbacks.get(actor);
+    if (setback?.mustWait !== true) return undefined;
+    const { clock, ports } = this.#host;
+    const delayMs = ports.random.nextUint32() % setback.delayMsMax;
+    setback.delayMsMax = Math.min(2 * setback.delayMsMax, RETRY_MS_MAX);
+    setback.mustWait = false;
+    return clock.servedMs() + delayMs;
+  }
+
+  /** Called when the partition is closed. */
+  close(): void {
+    for (const deferred of this.#turns.values()) this.#remove(deferred);
+  }
+
+  #remove({ actor, account, bytes }: Deferred): void {
+    this.#turns.delete(actor);
+    actor.unwritten--;
+    account.deferredBytes -= bytes;
   }
 
   /** Returns the largest messages of the turn, until the rest fits into a frame. They are in the order of the effects. */
@@ -144,18 +192,12 @@ export class DeferredTurns {
     stubs: readonly Buffer[],
     mayWrite: () => boolean,
   ): void {
-    const { frames, waker, clock, ports } = this.#host;
+    const { frames, waker } = this.#host;
     const { actor } = deferred;
     const write = (): void => {
-      if (!this.#isCurrent(deferred)) return this.#abandon(deferred, stubs);
-      if (!mayWrite()) {
-        const retryAtMs = clock.servedMs() + (ports.random.nextUint32() % RETRY_MS_MAX);
-        actor.phase = { kind: "backoff", retryAtMs };
-        this.#host.backOff(actor, retryAtMs);
-        return this.#abandon(deferred, stubs);
-      }
-      this.#turns.delete(actor);
-      actor.unwritten--;
+      if (!this.#isCurrent(deferred) || !mayWrite()) return this.#abandon(deferred, stubs);
+      this.#remove(deferred);
+      this.#setbacks.delete(actor);
       actor.phase = IDLE;
       deferred.write(effects);
     };

@@ -90,6 +90,8 @@ export interface Account {
   usedMs: number;
   /** Bytes that the agent's turns have written and that are not durable yet. */
   unsavedBytes: number;
+  /** Size of the agent's deferred turns (see deferred-turns.ts). */
+  deferredBytes: number;
   readonly forecast: LongTurnForecast;
   /** Countdown: a medium turn sets it to TINY_TURNS, and each smaller turn subtracts 1. Above 0, the agent is expected to have more medium turns. */
   tinyTurnsLeft: number;
@@ -137,7 +139,15 @@ export class FairShares {
     this.namespaces.set(namespaceOf(agent), namespace);
     const usedMs = namespace.agents.startMs;
     const forecast = new LongTurnForecast();
-    account = { namespace, usedMs, unsavedBytes: 0, forecast, tinyTurnsLeft: 0, overruns: 0 };
+    account = {
+      namespace,
+      usedMs,
+      unsavedBytes: 0,
+      deferredBytes: 0,
+      forecast,
+      tinyTurnsLeft: 0,
+      overruns: 0,
+    };
     this.accounts.set(agent, account);
     return account;
   }

@@ -23,13 +23,16 @@ export class ReadyQueue {
   private readonly order = new Queue<Lane>();
   private readonly suspects: Pick<CrashGuard, "tried">;
   private readonly outbox: Pick<OutboxShares, "isOverShare">;
+  private readonly deferredBytesMax: number;
   length = 0;
 
   constructor(
     shares: FairShares,
     suspects: Pick<CrashGuard, "tried">,
     outbox: Pick<OutboxShares, "isOverShare">,
+    deferredBytesMax: number,
   ) {
+    this.deferredBytesMax = deferredBytesMax;
     this.outbox = outbox;
     this.suspects = suspects;
     this.shares = shares;
@@ -60,12 +63,11 @@ export class ReadyQueue {
     for (const lane of this.lanes.values()) (this.isHeld(lane) ? held : ready).push(lane.account);
   }
 
-  /** Whether the agent waits for the fuel of a quota, or for space in the outboxes. */
-  private isHeld({ agent }: Lane): boolean {
-    return (
-      (!hasFuel(agent) || this.outbox.isOverShare(agent)) &&
-      agent.name !== this.suspects.tried?.name
-    );
+  /** Whether the agent waits for the fuel of a quota, for space in the outboxes, or until its large contents are logged. */
+  private isHeld({ agent, account }: Lane): boolean {
+    const lacksSpace =
+      this.outbox.isOverShare(agent) || account.deferredBytes > this.deferredBytesMax;
+    return (!hasFuel(agent) || lacksSpace) && agent.name !== this.suspects.tried?.name;
   }
 
   /** Removes and returns the next actor whose agent may run in this batch. */

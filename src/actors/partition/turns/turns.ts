@@ -82,6 +82,7 @@ const NO_REQUESTS: ReadonlyMap<number, Buffer> = new Map();
 export class Turns {
   readonly hostFailures: HostFailures;
   readonly endings: Endings;
+  readonly deferred: DeferredTurns;
   private readonly host: TurnHost;
   private readonly state: PartitionState;
   private readonly frames: FramePipeline;
@@ -90,7 +91,6 @@ export class Turns {
   private readonly outbox: OutboxShares;
   private readonly ready: ReadyQueue;
   private readonly longTurns: LongTurns;
-  private readonly deferred: DeferredTurns;
   private readonly growth: StoredGrowth;
   private readonly credit: CreditWaits;
   private needReplay: Actor[] = [];
@@ -103,8 +103,10 @@ export class Turns {
     this.state = host.state;
     this.frames = host.frames;
     this.mail = host.mail;
-    this.outbox = new OutboxShares(host.state, host.ports.limits.outboxBytesMax);
-    this.ready = new ReadyQueue(host.ports.shares, host.crashSuspects, this.outbox);
+    const { limits, shares } = host.ports;
+    this.outbox = new OutboxShares(host.state, limits.outboxBytesMax);
+    const deferredBytesMax = limits.largeInflightBytesMax || limits.inflightBytesMax;
+    this.ready = new ReadyQueue(shares, host.crashSuspects, this.outbox, deferredBytesMax);
     this.growth = new StoredGrowth(host.ports.executor, host.state);
     this.credit = new CreditWaits(host);
     this.hostFailures = new HostFailures(host);
@@ -184,7 +186,7 @@ export class Turns {
       actor.phase = IDLE;
       return false;
     }
-    const retryAtMs = pressure.waitsUntil(actor);
+    const retryAtMs = pressure.waitsUntil(actor) ?? this.deferred.waitsUntil(actor);
     if (retryAtMs !== undefined) {
       actor.phase = { kind: "backoff", retryAtMs };
       this.host.backOff(actor, retryAtMs);

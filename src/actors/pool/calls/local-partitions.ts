@@ -303,13 +303,10 @@ export class LocalPartitions implements PartitionCalls {
     const refusal = this.ports.health.messageRefusal(partition);
     if (refusal !== undefined) throw refusal;
     const { limits } = this.ports;
-    const isLarge = bytes > SMALL_MESSAGE_BYTES_MAX;
+    const isLarge = bytes > SMALL_MESSAGE_BYTES_MAX && limits.largeInflightBytesMax > 0;
     const lane = 2 * worker + Number(isLarge);
     const inFlight = this.bytesInFlight[lane] ?? 0;
-    const name =
-      isLarge && limits.sentBytesMax > limits.inflightBytesMax
-        ? "sentBytesMax"
-        : "inflightBytesMax";
+    const name = isLarge ? "largeInflightBytesMax" : "inflightBytesMax";
     const max = limits[name];
     const own = namespace.bytesInFlight[lane] ?? 0;
     if (inFlight + bytes > max && inFlight > 0) {

@@ -8,8 +8,8 @@
  * 4. An idle socket has no timer and no buffer. socket-table.ts calls `tick`.
  */
 import type { Duplex } from "node:stream";
-import { SMALL_MESSAGE_BYTES_MAX } from "../../../base/config/limit-bounds.ts";
 import type { WebSocket } from "ws";
+import { SMALL_MESSAGE_BYTES_MAX } from "../../../base/config/limit-bounds.ts";
 import {
   CLOSE_UNKNOWN,
   isAgentCloseCode,
@@ -44,7 +44,7 @@ const ALL_SOCKETS = `${SOCKET_PREFIX}*`;
 /** Bytes between two extra pings. The periodic ping waits behind all unread data, so a slow reader shows with these that it lives. */
 const PING_BYTES = 32 * 1024;
 const FRAGMENT_BYTES = 256 * 1024;
-/** Bytes of large frames that may wait for a client beyond `sockets.unreadBytesMax`. */
+/** Bytes of large frames that may wait for a client beyond the default of `sockets.unreadBytesMax`. */
 const LARGE_BYTES_MAX = 64 * 1024 * 1024;
 export const LOST: wire.Close = { code: wire.CLOSE_LOST, reason: "" };
 /** Close codes by the errors of the package `ws`. */
@@ -346,7 +346,11 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
   #checkUnread(): void {
     const { unreadBytesMax } = this.#limits;
     const unread = this.#connection?.bufferedAmount ?? this.#earlyBytes;
-    if (unread - Math.min(this.#largeBytes, LARGE_BYTES_MAX) <= unreadBytesMax) return;
+    const further =
+      unreadBytesMax === SOCKET_LIMITS.unreadBytesMax
+        ? Math.min(this.#largeBytes, LARGE_BYTES_MAX)
+        : 0;
+    if (unread - further <= unreadBytesMax) return;
     const text = `The client has left more than ${unreadBytesMax} bytes unread (sockets.unreadBytesMax).`;
     this.refused(new CaxtonError("SUBSCRIBER_TOO_SLOW", text));
   }
