@@ -124,7 +124,7 @@ test("an ephemeral actor gets and sends them, in order", async () => {
 test("a subscriber gets them whole and in order, also when it resumes", async () => {
   const digests = async (resumeToken: string, send: () => Promise<unknown>) => {
     const stream = node.client.subscribe({ address: at("watched"), resumeToken });
-    await stream.ready;
+    await stream.opened;
     await send();
     const got: { digest: string; resumeToken: string }[] = [];
     for await (const event of stream) {
@@ -189,7 +189,7 @@ test("a crash keeps the memory, the reply, the dead letter and the open call", a
 }, 120_000);
 
 test("more of them than the log holds pass at once", { timeout: 120_000 }, async () => {
-  const small = new KitNode(["limits.dedupWindowMs=1000", "limits.memoryBytesMax=6442450944"]);
+  const small = new KitNode(["limits.memoryBytesMax=6442450944"]);
   await small.start();
   onTestFinished(() => small.stop());
   await small.deploy("passer", PASSER, {});

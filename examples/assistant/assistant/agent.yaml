@@ -6,9 +6,6 @@ metadata:
 spec:
   # The user can go on asking while a ticket waits for approval.
   reentrant: true
-  limits:
-    # A conversation with a model gets long.
-    messageBytesMax: 262144
   requestsTo: app
   # The node of this example listens on loopback only. Elsewhere, replace `public` with `users`.
   http:

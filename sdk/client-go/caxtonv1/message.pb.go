@@ -1536,7 +1536,7 @@ type TraceEvent struct {
 	MessageId string `protobuf:"bytes,5,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
 	// The actor that received the message, or the client that received a reply.
 	Receiver string `protobuf:"bytes,6,opt,name=receiver,proto3" json:"receiver,omitempty"`
-	// Arrived: the message. A trace has whole contents up to 2 MiB in total, and the first 1,024 bytes of the others.
+	// Arrived: the message. A trace has whole contents up to 2 MiB in total, and up to the first 1,024 bytes of the others.
 	Message *Message `protobuf:"bytes,7,opt,name=message,proto3" json:"message,omitempty"`
 	// Arrived: size of the whole content.
 	ContentBytes int64 `protobuf:"varint,8,opt,name=content_bytes,json=contentBytes,proto3" json:"content_bytes,omitempty"`

@@ -27,11 +27,12 @@ export function routeWarnings(
   features: readonly string[],
 ): Finding[] {
   if (http.length === 0) return features.includes(APP_FEATURE) ? [NO_ROUTE] : [];
-  const { messageBytesMax, memoryPagesMax } = limits;
+  const { messageBytesMax, effectsBytesMax, memoryPagesMax } = limits;
   return http.flatMap(({ bodyBytesMax = 0, websocket }, index) => {
-    if (bodyBytesMax <= messageBytesMax) return [];
+    if (bodyBytesMax <= Math.min(messageBytesMax, effectsBytesMax)) return [];
     const at = `spec.http.${index}.bodyBytesMax`;
     if (websocket === true || !features.includes(LARGE_BODIES_FEATURE)) {
+      if (bodyBytesMax <= messageBytesMax) return [];
       const why = websocket
         ? "a WebSocket takes single messages"
         : "only the kits for TypeScript and Python take a body in parts, and unchanged source keeps the kit of its first deployment";

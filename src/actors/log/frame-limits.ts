@@ -11,7 +11,7 @@ export function withinFrames(config: Config, frameBytesMax: number): Config {
   const { effectsBytesMax } = config.limits;
   if (effectsBytesMax + ENTRY_RESERVE_BYTES > frameBytesMax) {
     const message = `must be at least ${String(ENTRY_RESERVE_BYTES)} below what storage takes in one frame (${String(frameBytesMax)}), found ${String(effectsBytesMax)}`;
-    const hint = "Lower it, or raise max_payload of the NATS servers.";
+    const hint = "Lower it and set limits.sentBytesMax, or raise max_payload of the NATS servers.";
     throw invalidConfig({ at: "limits.effectsBytesMax", message, hint });
   }
   return { ...config, limits: { ...config.limits, frameBytesMax } };

@@ -86,7 +86,11 @@ function remedyFor(limit: TurnLimit, { callDepthMax }: AgentLimits): string {
   if (limit === "fuelPerMessage")
     return `raise spec.limits.${limit} in the manifest, or turnTimeoutMs if that is set`;
   if (limit === "askChainMax") return `raise the node's limits.${limit}`;
-  if (limit === "messageBytesMax" || limit === "effectsBytesMax" || limit === "sentBytesMax")
-    return `raise spec.limits.${limit} if the manifest sets it, or else the node's limits.${limit}, and deploy again`;
+  if (limit === "messageBytesMax" || limit === "effectsBytesMax" || limit === "sentBytesMax") {
+    const remedy = `raise spec.limits.${limit} if the manifest sets it, or else the node's limits.${limit}, and deploy again`;
+    return limit === "effectsBytesMax"
+      ? `${remedy}; set sentBytesMax beside it, or the contents of messages count as effects`
+      : remedy;
+  }
   return `raise spec.limits.${limit} in the manifest`;
 }

@@ -46,7 +46,8 @@ export function admitSend(
     const receiver = unescapeAddress(addressOf(sent.subject));
     const headers = headersIn(sent);
     const message = messageOf({ receiver, content: sent.data, headers }, id);
-    checkMessage(message, smallContentBytesMax(api.config.current.limits));
+    const bytesMax = smallContentBytesMax(api.config.current.limits);
+    checkMessage(message, bytesMax, "for a send through NATS, limits.messageBytesMax");
     // The message of a user has passed the pipeline before it was stored.
     user = proofs.senderOf(sendSubjectOf(sent.subject), headers, sent.data);
     if (user === undefined) {

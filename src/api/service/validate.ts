@@ -61,11 +61,15 @@ export function pageRequest(
 }
 
 /** Validates a message. Leaves the address to the kernel, unless another field is invalid: the findings must be complete. */
-export function checkMessage(message: OutgoingMessage, messageBytesMax: number): void {
+export function checkMessage(
+  message: OutgoingMessage,
+  messageBytesMax: number,
+  limit = "limits.messageBytesMax",
+): void {
   if (message.content.length > messageBytesMax) {
     throw new CaxtonError(
       "MESSAGE_TOO_LARGE",
-      `The content has ${message.content.length} bytes; limits.messageBytesMax is ${messageBytesMax}.`,
+      `The content has ${message.content.length} bytes; ${limit} is ${messageBytesMax}.`,
     );
   }
   const findings = messageFindings(message);

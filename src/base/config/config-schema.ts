@@ -171,7 +171,7 @@ const limitsSchema = z
       .optional()
       .meta({
         description:
-          "Size of the effects of one turn. A message counts with only its first bytes, unless limits.sentBytesMax is 0.",
+          "Size of the effects of one turn. A content above 1 KiB counts with only its first bytes, unless limits.sentBytesMax is 0.",
         defaultText: String(MESSAGE_LIMITS.effectsBytesMax),
       }),
     sentBytesMax: z
@@ -182,7 +182,7 @@ const limitsSchema = z
       .meta({
         description:
           "Size of the contents of all messages and HTTP requests of one turn. With 0, they count as effects instead.",
-        defaultText: `${MESSAGE_LIMITS.sentBytesMax}, at most a quarter of a partition's log; 0 if limits.effectsBytesMax is set`,
+        defaultText: `${MESSAGE_LIMITS.sentBytesMax}, at most a quarter of the embedded log or of one log stream; 0 if limits.effectsBytesMax is set`,
       }),
     fuelPerMessageMax: fuelBound(
       String(FUEL_BOUNDS.fuelPerMessageMax),

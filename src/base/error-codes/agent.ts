@@ -189,7 +189,7 @@ export const AGENT_ERRORS = define({
     http: 422,
     retryable: false,
     isFinal: true,
-    text: "The effects of one turn are larger than limits.effectsBytesMax.",
+    text: "The effects of one turn are larger than limits.effectsBytesMax, or the contents that it sends than limits.sentBytesMax.",
     hint: "Do less in one turn, or raise the limit as the error says.",
   },
   TURN_LIMIT_EXCEEDED: {

@@ -27,7 +27,7 @@ export const REQUEST_ERRORS = define({
     grpc: "INVALID_ARGUMENT",
     http: 413,
     retryable: false,
-    text: "The message is larger than limits.messageBytesMax, or with its headers than limits.mailboxBytesMax.",
+    text: "The message is larger than limits.messageBytesMax, than its receiver's memory or a send through NATS can take, or with its headers than limits.mailboxBytesMax.",
     hint: "Send less, or put the content elsewhere and send a reference to it.",
   },
   INVALID_LINE: {
@@ -254,6 +254,14 @@ export const REQUEST_ERRORS = define({
     retryable: false,
     text: "The agent has no flag with that name.",
     hint: "List them with 'caxton flag list'.",
+  },
+  REPLY_NOT_KEPT: {
+    grpc: "FAILED_PRECONDITION",
+    http: 410,
+    retryable: false,
+    isFinal: true,
+    text: "The ask was handled, but its large reply is no longer kept: limits.dedupWindowMs has passed, or the log was trimmed earlier because it was full or for an erasure.",
+    hint: "Don't send the message with a new id unless it may be handled twice. Ask the actor for the result instead.",
   },
   MESSAGE_ID_REUSED: {
     grpc: "ALREADY_EXISTS",

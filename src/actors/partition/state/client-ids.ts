@@ -41,9 +41,8 @@ export type ClientOutcome =
 
 /** The answer to a repeated ask whose large reply the log no longer has. */
 export const REPLY_GONE = {
-  code: "MESSAGE_ID_REUSED",
-  reason:
-    "The ask was answered, but limits.dedupWindowMs has passed, and its large reply is no longer kept.",
+  code: "REPLY_NOT_KEPT",
+  reason: "The ask was handled, but the log no longer has its large reply.",
 } as const;
 
 export interface ClientEntry {

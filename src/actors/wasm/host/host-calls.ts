@@ -141,12 +141,11 @@ export class HostCalls {
     if (turn.wantedTimers !== undefined && name === WANTED_TIMERS_CONFIG)
       return Buffer.from(`[${turn.wantedTimers.join()}]`);
     const { config } = turn.revision.manifest;
+    const { messageBytesMax, sentBytesMax } = turn.revision.manifest.limits;
+    if (name === BODY_BYTES_CONFIG && sentBytesMax !== undefined)
+      return Buffer.from(String(messageBytesMax));
     if (Object.hasOwn(config, name)) return Buffer.from(config[name]!);
     if (name === REQUESTS_TO_CONFIG) return Buffer.from(requestReceiverOf(turn.revision));
-    if (name === BODY_BYTES_CONFIG) {
-      const { messageBytesMax, sentBytesMax } = turn.revision.manifest.limits;
-      return sentBytesMax === undefined ? undefined : Buffer.from(String(messageBytesMax));
-    }
     if (!name.startsWith(VARIANT_PREFIX)) return undefined;
     const variant = this.variant(name.slice(VARIANT_PREFIX.length));
     return variant === undefined ? undefined : Buffer.from(variant);

@@ -416,7 +416,7 @@ export interface TraceEvent {
   messageId: string;
   /** The actor that received the message, or the client that received a reply. */
   receiver: string;
-  /** Arrived: the message. A trace has whole contents up to 2 MiB in total, and the first 1,024 bytes of the others. */
+  /** Arrived: the message. A trace has whole contents up to 2 MiB in total, and up to the first 1,024 bytes of the others. */
   message:
     | Message
     | undefined;
