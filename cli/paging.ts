@@ -10,6 +10,7 @@ export async function collectPages<T>(
     pageSize: number,
     pageToken: string,
   ) => Promise<{ items: T[]; nextPageToken: string }>,
+  moreText = `There are more than ${limit}; raise --limit to see them.`,
 ): Promise<T[]> {
   const collected: T[] = [];
   let pageToken = "";
@@ -19,6 +20,6 @@ export async function collectPages<T>(
     pushAll(collected, page.items);
     pageToken = page.nextPageToken;
   } while (pageToken !== "" && collected.length < limit);
-  if (pageToken !== "") note(`There are more than ${limit}; raise --limit to see them.`);
+  if (pageToken !== "") note(moreText);
   return collected;
 }

@@ -7,6 +7,7 @@ import { printableJson } from "../../src/base/printable.ts";
 import { VERSION } from "../../src/base/version.ts";
 import type { CaxtonClient } from "../../sdk/client-ts/index.ts";
 import { note } from "../output.ts";
+import { collectPages } from "../paging.ts";
 import { plain } from "../plain.ts";
 import { publicAgent } from "../private-data.ts";
 import { Command } from "../session.ts";
@@ -94,11 +95,17 @@ async function collect(
  * message.
  */
 async function deadLetters({ deadLetters: service }: CaxtonClient): Promise<unknown> {
-  const page = { pageSize: DEAD_LETTERS_MAX, pageToken: "" };
-  const found = await service.listDeadLetters({ namespace: "", agent: "", ...page });
-  return found.deadLetters.map(({ message, ...letter }) => {
-    return { ...letter, receiver: message?.receiver, messageId: message?.id };
-  });
+  return collectPages(
+    DEAD_LETTERS_MAX,
+    async (pageSize, pageToken) => {
+      const { deadLetters, nextPageToken } = await service.listDeadLetters({ pageSize, pageToken });
+      const items = deadLetters.map(({ message, ...letter }) => {
+        return { ...letter, receiver: message?.receiver, messageId: message?.id };
+      });
+      return { items, nextPageToken };
+    },
+    `The bundle has only the first ${DEAD_LETTERS_MAX} dead letters.`,
+  );
 }
 
 async function write(path: string, files: ReadonlyMap<string, string>): Promise<void> {

@@ -2,7 +2,7 @@
 import { sum } from "../../base/collections/long-lists.ts";
 import { scheduledActor } from "../agent/scheduled-message.ts";
 import { hashAddressText } from "../message/address.ts";
-import { decodeMessage } from "../message/envelope.ts";
+import { decodeMessage, receiverOf } from "../message/envelope.ts";
 import type { SupervisorNode } from "../contract/node.ts";
 import type { DeadLetter } from "../contract/actors.ts";
 import type { OutdatedReason } from "../contract/agents.ts";
@@ -95,15 +95,20 @@ export function answerQuery<K extends StateKind>(
 }
 
 function deadLetterPage(processor: PartitionProcessor, query: Query<"dead-letters">): DeadLetter[] {
+  const { after, max, bytesMax = Infinity } = query;
   // The store is not in `seq` order, because a message that was retried, or whose handler stayed open, can fail after later messages.
-  return [...processor.state.deadLetters.values()]
-    .filter(({ seq }) => seq > query.after)
-    .sort((a, b) => a.seq - b.seq)
-    .values()
-    .map((record) => deadLetter(processor, record))
-    .filter(({ message }) => selects(query, message.receiver))
-    .take(query.max)
-    .toArray();
+  const records = [...processor.state.deadLetters.values()]
+    .filter(({ seq, envelope }) => seq > after && selects(query, receiverOf(envelope)))
+    .sort((a, b) => a.seq - b.seq);
+  const letters: DeadLetter[] = [];
+  let bytes = 0;
+  for (const record of records.slice(0, max)) {
+    const letter = deadLetter(processor, record);
+    letters.push(letter);
+    bytes += letter.message.content.length;
+    if (bytes >= bytesMax) break;
+  }
+  return letters;
 }
 
 function deadLetter(processor: PartitionProcessor, record: DeadLetterRecord): DeadLetter {

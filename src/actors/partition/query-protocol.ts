@@ -43,7 +43,11 @@ interface Reads {
     OfActor & { readonly prefix: string; readonly after: string; readonly max: number },
     StateEntry[],
   ];
-  "dead-letters": [AddressFilter & { readonly after: number; readonly max: number }, DeadLetter[]];
+  /** The answer ends with the letter whose content reaches `bytesMax`. Earlier releases neither send nor obey that field. */
+  "dead-letters": [
+    AddressFilter & { readonly after: number; readonly max: number; readonly bytesMax?: number },
+    DeadLetter[],
+  ];
   "dead-letter": [{ readonly seq: number }, RetriableLetter | undefined];
   /** `isBrief` leaves out the counts that need a pass over all actors. `only` names the one agent of interest, which earlier releases ignore. */
   agents: [{ readonly isBrief?: boolean; readonly only?: string | undefined }, AgentShareInfo[]];

@@ -28,15 +28,17 @@ export class DeadLetterAdmin implements DeadLetterOperations {
     const addresses = addressFilter(filter);
     return this.partitions.page(
       page,
-      (partition, after, max) =>
+      (partition, after, max, bytesMax) =>
         this.partitions.query({
           kind: "dead-letters",
           partition,
           ...addresses,
           after: Number(after),
           max,
+          bytesMax,
         }),
       (letter) => String(deadLetterSeqOf(letter.id)),
+      ({ message }) => message.content.length,
     );
   }
 

@@ -39,6 +39,7 @@ import { eraseNodeFiles, type NodeFilesPorts } from "./node-files.ts";
 
 const CHECK_MS = 3000;
 const LETTERS_PER_PAGE = 1000;
+const LETTER_BYTES_PER_PAGE = 4 * 1024 * 1024;
 /** Bounds deletions by prefix. Each page rewrites almost all records of tombstones, so its cost grows with their number. */
 const TOMBSTONES_MAX = 200_000;
 /** Each deletion scans its partition's message ids and dead letters, and no turn runs meanwhile. */
@@ -244,13 +245,14 @@ export class Erasure implements ErasureOperations {
     for (let after = 0; ;) {
       const letters = await this.#letters(partition, address, LETTERS_PER_PAGE, after);
       if (letters.some(({ message }) => message.receiver === address)) return true;
-      if (letters.length < LETTERS_PER_PAGE) return false;
+      if (letters.length === 0) return false;
       after = deadLetterSeqOf(letters.at(-1)!.id);
     }
   }
 
   #letters(partition: number, prefix: string, max: number, after = 0): Promise<DeadLetter[]> {
-    return this.#ports.partitions.query({ kind: "dead-letters", partition, prefix, after, max });
+    const page = { after, max, bytesMax: LETTER_BYTES_PER_PAGE };
+    return this.#ports.partitions.query({ kind: "dead-letters", partition, prefix, ...page });
   }
 
   get #roundMs(): number {

@@ -1,5 +1,5 @@
 /** Sends queries and changes to one partition or to all of them, and builds paginated lists from the answers of all partitions. */
-import { pushAll } from "../../../base/collections/long-lists.ts";
+import { pushAll, sum } from "../../../base/collections/long-lists.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import { hashAddressText, partitionOf } from "../../message/address.ts";
 import type { PartitionAnswers, PartitionCalls, PartitionQuery } from "../cluster-port.ts";
@@ -11,6 +11,8 @@ import type { AddressFilter } from "../../partition/actor-views.ts";
 const NO_PAGE_TOKEN = "";
 /** Number of items that are read from a partition at once when a filter (`shows`) may hide some of them. */
 const FILTERED_BATCH = 1000;
+/** Size at which a page takes no further item. A page of the default length with contents of 256 KiB stays below it. */
+const PAGE_BYTES = 32 * 1024 * 1024;
 
 type WithoutFields = "agents" | "blobs" | "revisions" | "schedules" | "status" | "waiting";
 
@@ -51,27 +53,28 @@ export class PartitionAccess {
 
   /**
    * Returns a page of items, read from one partition after the other. The token for the next page has the partition and
-   * the key of the last item on this page.
+   * the key of the last item on this page. With `bytesOf`, `read` may end its answer with the item that reaches `bytesMax`.
    */
   async page<T>(
     page: FilteredPageRequest<T>,
-    read: (partition: number, after: string, max: number) => Promise<T[]>,
+    read: (partition: number, after: string, max: number, bytesMax: number) => Promise<T[]>,
     keyOf: (item: T) => string,
+    bytesOf: (item: T) => number = () => 0,
   ): Promise<Page<T>> {
     let [partition, after] = parsePageToken(page.pageToken);
     const items: T[] = [];
     const { pageSize, shows } = page;
+    let bytes = 0;
     while (partition < this.count) {
       const max = shows === undefined ? pageSize - items.length : FILTERED_BATCH;
-      const found = await read(partition, after, max);
-      pushAll(
-        items,
-        (shows === undefined ? found : found.filter(shows)).slice(0, pageSize - items.length),
-      );
-      if (items.length === pageSize) {
-        return { items, nextPageToken: pageTokenOf(partition, keyOf(items.at(-1)!)) };
+      const bytesMax = PAGE_BYTES - bytes;
+      const found = await read(partition, after, max, bytesMax);
+      for (const item of shows === undefined ? found : found.filter(shows)) {
+        bytes += bytesOf(item);
+        if (items.push(item) === pageSize || bytes >= PAGE_BYTES)
+          return { items, nextPageToken: pageTokenOf(partition, keyOf(item)) };
       }
-      if (found.length === max) after = keyOf(found.at(-1)!);
+      if (found.length === max || sum(found.map(bytesOf)) >= bytesMax) after = keyOf(found.at(-1)!);
       else [partition, after] = [partition + 1, ""];
     }
     return { items };

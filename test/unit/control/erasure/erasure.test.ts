@@ -79,8 +79,14 @@ test("a deleted agent can be erased as long as it has dead letters", async () =>
 
 test("an actor with only a dead letter can be erased, also behind many of actors with longer keys", async () => {
   const driver = new ShardDriver([]);
-  for (let i = 1; i <= 1002; i++)
-    driver.relay(1, i, `default/notes/${i <= 1001 ? "10" : "1"}`, "secret");
+  // The first page ends by its size, and the second by its length.
+  for (let i = 1; i <= 1102; i++)
+    driver.relay(
+      1,
+      i,
+      `default/notes/${i <= 1101 ? "10" : "1"}`,
+      "x".repeat(i <= 50 ? 100_000 : 1),
+    );
   driver.settle();
   const { ports } = await nodeWith(tombstoneIdOf("default/other"));
   const partitions = { of: () => 0, query: (query: Query) => Promise.resolve(driver.query(query)) };

@@ -1,0 +1,61 @@
+/** Large contents stay within the limits of lists, of an agent's memory and of streams. */
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import { parseTarGzip } from "nanotar";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { runCommand } from "../support/command-line.ts";
+import { digestOf, MIB, PASSER } from "../support/large-contents.ts";
+import { KitNode } from "./kit-node.ts";
+
+const node = new KitNode(["storage.sizeBytesMax=2147483648", "limits.memoryBytesMax=6442450944"]);
+
+beforeAll(() => node.start());
+afterAll(() => node.stop());
+
+describe("dead letters", { timeout: 120_000 }, () => {
+  const content = randomBytes(16 * MIB);
+  const keys = ["a1", "a2", "a3", "a4", "a5", "a6", "a7"];
+  const caxton = (...args: string[]) => runCommand(["--endpoint", node.server.endpoint, ...args]);
+
+  beforeAll(async () => {
+    await node.deploy("passer", PASSER, { attemptsMax: 1 });
+    for (const key of keys) {
+      const asked = node.client.ask(`default/passer/${key}`, content, { headers: { do: "fail" } });
+      await expect(asked).rejects.toMatchObject({ code: "AGENT_FAILED" });
+    }
+  }, 120_000);
+
+  test("are listed whole, in pages that end at 32 MiB", async () => {
+    const pages: string[][] = [];
+    const partitions = new Set<number>();
+    let pageToken = "";
+    do {
+      const page = await node.client.deadLetters.listDeadLetters({ pageToken });
+      for (const { message, partition } of page.deadLetters) {
+        expect(digestOf(message!.content)).toBe(digestOf(content));
+        partitions.add(partition);
+      }
+      pages.push(page.deadLetters.map(({ message }) => message!.receiver.split("/")[2]!));
+      pageToken = page.nextPageToken;
+    } while (pageToken !== "");
+    expect(partitions.size).toBe(2);
+    expect(pages.map(({ length }) => length)).toEqual([2, 2, 2, 1]);
+    expect(pages.flat().sort()).toEqual(keys);
+  });
+
+  test("are all in the command's list and in a support bundle", async () => {
+    const { stdout } = await caxton("dead-letter", "list");
+    for (const key of keys) expect(stdout).toContain(`passer/${key}`);
+    const path = join(node.server.directory, "bundle.tar.gz");
+    const { code, stderr } = await caxton("support", "bundle", "--file", path);
+    expect(code, stderr).toBe(0);
+    const files = await parseTarGzip(readFileSync(path));
+    const { text } = files.find(({ name }) => name.endsWith("dead-letters.json"))!;
+    expect(JSON.parse(text)).toHaveLength(keys.length);
+  });
+});
