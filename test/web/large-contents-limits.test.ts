@@ -59,3 +59,23 @@ describe("dead letters", { timeout: 120_000 }, () => {
     expect(JSON.parse(text)).toHaveLength(keys.length);
   });
 });
+
+test("an agent streams an upload that exceeds its memory", { timeout: 120_000 }, async () => {
+  const outside = createServer((request, response) => {
+    void buffer(request).then(({ length }) => response.end(String(length)));
+  });
+  await once(outside.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => outside.close().closeAllConnections());
+  const url = `http://127.0.0.1:${(outside.address() as AddressInfo).port}`;
+  const code = `
+export async function onMessage() {
+  let left = 24 * 16;
+  const pull = (stream) => (left-- > 0 ? stream.enqueue(new Uint8Array(65536)) : stream.close());
+  const body = new ReadableStream({ pull });
+  return (await fetch("${url}", { method: "POST", body, duplex: "half" })).text();
+}`;
+  const limits = { memoryPagesMax: 256 };
+  await node.deploy("uploader", code, { attemptsMax: 1, egress: [{ host: url }], limits });
+  const reply = await node.client.ask("default/uploader/a", "", { timeoutMs: 110_000 });
+  expect(reply.text).toBe(String(24 * MIB));
+});

@@ -55,7 +55,7 @@ const CALL_ENDED =
   "the call has ended with the handler for which it was made, and may have taken effect";
 const STATUS_AT = "HTTP/1.1 ".length;
 const STATUS_TEXT_AT = "HTTP/1.1 200 ".length;
-/** Bytes of a body that are sent in one message if the agent can't send large contents. The rest of limits.messageBytesMax is for the head. */
+/** Bytes of a body that are sent in one message if it is a stream, or if the agent can't send large contents. The rest of limits.messageBytesMax is for the head. */
 const SMALL_BODY_BYTES = 160 * 1024;
 
 const bodyBytesMax = (): number => Number(host.config(BODY_BYTES_CONFIG) ?? SMALL_BODY_BYTES);
@@ -216,7 +216,10 @@ export class Call {
     let bodyUrl = BODY_URL;
     let parts: Bytes[] = [];
     let length = 0;
-    const bytesMax = bodyBytesMax();
+    // A stream may be longer than the agent's memory.
+    const bytesMax = Array.isArray(body)
+      ? bodyBytesMax()
+      : Math.min(SMALL_BODY_BYTES, bodyBytesMax());
     for await (const part of body) {
       parts.push(part);
       length += part.length;
