@@ -6,7 +6,8 @@
  * 2. The stream is not read while it has too many calls, too many bytes of sends, or too many unread answers. Bytes that
  *    have arrived meanwhile count against limits.receivingBytesMax.
  * 3. Replies that clients do not read take at most limits.inflightBytesMax, and UNREAD_BYTES_MAX more for each stream.
- *    A further reply is replaced by a failure.
+ *    A further reply is replaced by a failure. Large replies are counted apart and have more space, because a single one
+ *    can exceed these limits while the client reads it.
  */
 import type { Http2Session, ServerHttp2Stream } from "node:http2";
 import type { ServerDuplexStream } from "@grpc/grpc-js";
@@ -30,6 +31,8 @@ import { encodedBytesOf } from "./decode.ts";
 const RESPONSE_BYTES = 1024 * 1024;
 const YIELD_CALLS = 100;
 const UNREAD_BYTES_MAX = 1024 * 1024;
+/** Additional space of a node for large replies, as a multiple of limits.messageBytesMax. */
+const LARGE_REPLIES = 2;
 /** Share of limits.inflightBytesMax for the sends of one stream, so that it waits before the kernel refuses them. */
 const SEND_BYTES_SHARE = 1 / 4;
 /** Approximate sizes without content. */
@@ -49,10 +52,13 @@ export type ExchangeStream = ServerDuplexStream<
   ExchangeMessagesResponse
 >;
 
+/** Sizes of answers. An answer is large if it exceeds UNREAD_BYTES_MAX. */
+type AnswerBytes = Record<"small" | "large", number>;
+
 export interface ExchangePorts {
   readonly api: ApiContext;
   /** Size of the answers that have not left, of all streams. */
-  readonly unread: { bytes: number };
+  readonly unread: AnswerBytes;
   /** Returns the facts of the stream's call at this moment. */
   incoming(): IncomingCall;
   /** Sends the status. Only its first call has an effect. */
@@ -67,10 +73,10 @@ export class Exchange {
   readonly #leave: () => void;
   #unanswered = 0;
   #sendBytes = 0;
-  #unreadBytes = 0;
+  readonly #unread: AnswerBytes = { small: 0, large: 0 };
   /** Answers for the next response. */
   #answers: MessageAnswer[] = [];
-  #answerBytes = 0;
+  #answerBytes: AnswerBytes = { small: 0, large: 0 };
   #isYielding = false;
   #hasTakenCalls = false;
   #hasAllRequests = false;
@@ -115,7 +121,7 @@ export class Exchange {
     (stream as unknown as ReadAhead)._readableState.highWaterMark = 1;
     stream.once("close", () => {
       this.#end(undefined);
-      this.#addUnread(-this.#unreadBytes);
+      this.#release(this.#unread);
     });
     if (this.#ports.api.openCalls.isDraining) {
       this.#end(nodeIsStopping());
@@ -171,16 +177,20 @@ export class Exchange {
     // The results of one commit arrive in one chain of microtasks, which a tick follows.
     if (this.#answers.push(answer) === 1) process.nextTick(() => this.#flush());
     const bytes = bytesOf(answer);
-    this.#addUnread(bytes);
-    this.#answerBytes += bytes;
-    if (this.#answerBytes >= RESPONSE_BYTES) this.#flush();
+    const size = sizeOf(bytes);
+    this.#ports.unread[size] += bytes;
+    this.#unread[size] += bytes;
+    this.#answerBytes[size] += bytes;
+    if (totalOf(this.#answerBytes) >= RESPONSE_BYTES) this.#flush();
   }
 
   #unlessUnread(answer: MessageAnswer): MessageAnswer {
     const { api, unread } = this.#ports;
-    const max = api.config.current.limits.inflightBytesMax;
-    if (this.#unreadBytes < UNREAD_BYTES_MAX || unread.bytes < max) return answer;
-    const text = `The ask was handled, but its reply is dropped: the client has not read ${this.#unreadBytes} bytes of answers, and limits.inflightBytesMax is ${max}.`;
+    const { inflightBytesMax: max, messageBytesMax } = api.config.current.limits;
+    const size = sizeOf(bytesOf(answer));
+    const space = size === "large" ? max + LARGE_REPLIES * messageBytesMax : max;
+    if (this.#unread[size] < UNREAD_BYTES_MAX || unread[size] < space) return answer;
+    const text = `The ask was handled, but its reply is dropped: the client has not read ${totalOf(this.#unread)} bytes of answers, and limits.inflightBytesMax is ${max}.`;
     const error = new CaxtonError("OVERLOADED", text, { retryAfterMs: RETRY_AFTER_MS });
     const value = encodeFailure(error, this.#ports.incoming().origin.traceId);
     return { callId: answer.callId, result: { $case: "failure", value } };
@@ -197,18 +207,20 @@ export class Exchange {
     const [answers, bytes] = [this.#answers, this.#answerBytes];
     if (answers.length === 0) return;
     this.#answers = [];
-    this.#answerBytes = 0;
+    this.#answerBytes = { small: 0, large: 0 };
     this.#stream.write({ answers, limits: undefined }, () => {
       // The handler of "close" subtracts all that is left.
       if (this.#stream.destroyed) return;
-      this.#addUnread(-bytes);
+      this.#release(bytes);
       this.#regulate();
     });
   }
 
-  #addUnread(bytes: number): void {
-    this.#unreadBytes += bytes;
-    this.#ports.unread.bytes += bytes;
+  #release({ small, large }: AnswerBytes): void {
+    for (const unread of [this.#unread, this.#ports.unread]) {
+      unread.small -= small;
+      unread.large -= large;
+    }
   }
 
   #regulate(): void {
@@ -217,7 +229,7 @@ export class Exchange {
       this.#isYielding ||
       this.#unanswered >= this.#limits.callsMax ||
       this.#sendBytes >= inflightBytesMax * SEND_BYTES_SHARE ||
-      this.#unreadBytes >= UNREAD_BYTES_MAX;
+      totalOf(this.#unread) >= UNREAD_BYTES_MAX;
     if (isFull) this.#stream.pause();
     else this.#stream.resume();
   }
@@ -265,6 +277,9 @@ function widenWindow(session: Http2Session | undefined): void {
   session.settings({ initialWindowSize: WINDOW_BYTES });
   session.setLocalWindowSize(WINDOW_BYTES);
 }
+
+const sizeOf = (bytes: number): keyof AnswerBytes => (bytes > UNREAD_BYTES_MAX ? "large" : "small");
+const totalOf = ({ small, large }: AnswerBytes): number => small + large;
 
 function bytesOf({ result }: MessageAnswer): number {
   if (result?.$case === "replied") return REPLY_BYTES + result.value.reply!.content.length;

@@ -140,7 +140,7 @@ function streaming<Q, A>(
 }
 
 function exchanging(api: ApiContext, method: string) {
-  const unread = { bytes: 0 };
+  const unread = { small: 0, large: 0 };
   return (stream: ExchangeStream): void => {
     const admission = admissionOf(api, method, stream);
     // The calls continue the client's trace, or each begins its own. The stream's span lasts too long to be their parent.
