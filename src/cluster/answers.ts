@@ -60,6 +60,7 @@ export function createAnswer(ports: AnswerPorts): Answer {
       await placement.followUpTo(version);
       await partitions.partition(partition).settled();
     },
+    receipt: () => Promise.resolve(undefined),
     "log-ends": async ({ version }) => {
       await placement.followUpTo(version);
       return partitions.logEnds();

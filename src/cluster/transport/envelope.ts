@@ -12,7 +12,12 @@ export type CallContent =
       readonly kind: NodeRequestKind;
       readonly request: unknown;
     }
-  | { readonly type: "answer"; readonly id: number; readonly answer: unknown }
+  | {
+      readonly type: "answer";
+      readonly id: number;
+      readonly answer: unknown;
+      readonly isReceipt?: boolean;
+    }
   | { readonly type: "error"; readonly id: number; readonly error: EncodedError };
 
 export type Content =
@@ -35,6 +40,12 @@ export type Envelope = Content & {
   /** The receiver, if a third node relays the message. Only nodes that have reported whom they hear are asked to relay. */
   readonly relayTo?: string | undefined;
 };
+
+/** Whether the content overtakes the parts that wait for its receiver. */
+export function isUrgent(content: Content): boolean {
+  if (content.type === "message") return ["report", "election"].includes(content.message.kind);
+  return content.type === "request" ? content.kind === "receipt" : "isReceipt" in content;
+}
 
 export function encodeEnvelope(envelope: Omit<Envelope, "versionMax"> & Content): Buffer {
   return serialize({ ...envelope, versionMax: CLUSTER_VERSION });

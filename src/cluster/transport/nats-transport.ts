@@ -24,6 +24,7 @@ import {
   decodeEnvelope,
   encodeEnvelope,
   type Envelope,
+  isUrgent,
 } from "./envelope.ts";
 import { Links } from "./links.ts";
 import type {
@@ -34,6 +35,7 @@ import type {
   Transport,
   TransportHandler,
 } from "./node-messages.ts";
+import { Pacer } from "./pacer.ts";
 import { PartJoiner, split } from "./parts.ts";
 
 const RETRY_AFTER_MS = 100;
@@ -41,6 +43,8 @@ const IDS_PER_PROCESS = 2 ** 20;
 const WARNING_MS = 10_000;
 /** Age from which a request is named in a report, and the time between two such reports. */
 const AWAITED_MS = 2000;
+/** Longer than a living node can be silent. */
+const RECEIPT_MS = 5000;
 
 interface Pending {
   readonly to: string;
@@ -64,6 +68,14 @@ export class NatsTransport implements Transport {
   private readonly subscriptions: readonly Subscription[];
   private readonly batches: CallBatches;
   private readonly joiner = new PartJoiner();
+  private readonly pacer = new Pacer({
+    publish: (to, part) => this.publishPart(to, part),
+    receipt: (to) =>
+      this.request(to, "receipt", undefined, RECEIPT_MS).then(
+        () => true,
+        (error: unknown) => !hasCode(error, "PARTITION_UNAVAILABLE"),
+      ),
+  });
   private readonly warnings = new Throttle(WARNING_MS);
   /** Ids begin at random. An answer to a request of an earlier process of this node must not answer another request. */
   private readonly pending: InFlight<Pending>;
@@ -112,6 +124,8 @@ export class NatsTransport implements Transport {
     const awaited = new Map<string, number[]>();
     for (const [id, { to, sentAtMs }] of this.pending.entries()) {
       if (nowMs - sentAtMs < AWAITED_MS) break;
+      // The report would overtake the request.
+      if (this.pacer.hasWaiting(this.links.bridges.get(to) ?? to)) continue;
       if (!awaited.has(to)) awaited.set(to, []);
       awaited.get(to)!.push(id);
     }
@@ -169,22 +183,25 @@ export class NatsTransport implements Transport {
   private sendNow(to: string, content: Content): void {
     const envelope = { ...content, from: this.self, version: this.handler.clusterVersion() };
     const relay = (relayTo: string, bridge: string): void => {
-      this.publish(bridge, encodeEnvelope({ ...envelope, relayTo }));
+      this.publish(bridge, encodeEnvelope({ ...envelope, relayTo }), content);
     };
     const { bridges } = this.links;
     if (bridges.has(to)) relay(to, bridges.get(to)!);
-    else this.publish(to, encodeEnvelope(envelope));
+    else this.publish(to, encodeEnvelope(envelope), content);
     if (to === EVERYONE) for (const [node, bridge] of bridges) relay(node, bridge);
   }
 
-  private publish(to: string, bytes: Uint8Array): void {
+  private publish(to: string, bytes: Uint8Array, content: Content): void {
+    const parts = split(bytes, this.random.nextUint32(), maxPayloadOf(this.options.connection));
+    if (to !== EVERYONE && !isUrgent(content)) this.pacer.add(to, parts);
+    else for (const part of parts) this.publishPart(to, part);
+  }
+
+  private publishPart(to: string, part: Uint8Array): void {
     const { connection } = this.options;
     if (connection.isClosed()) return;
     const subject = to === EVERYONE ? this.subjects.allNodes : this.subjects.node(to);
-    const bytesMax = maxPayloadOf(connection);
-    for (const part of split(bytes, this.random.nextUint32(), bytesMax)) {
-      connection.publish(subject, part);
-    }
+    connection.publish(subject, part);
   }
 
   /** An exception would end the NATS client's loop, so a message that can't be handled is logged. */
@@ -196,7 +213,7 @@ export class NatsTransport implements Transport {
       const { relayTo = this.self, version, from } = envelope;
       checkClusterVersion(version, `A message of node ${from}`);
       if (relayTo === this.self) this.handle(envelope);
-      else this.publish(relayTo, bytes);
+      else this.publish(relayTo, bytes, envelope);
     } catch (error) {
       const { clock, log } = this.options;
       if (hasCode(error, "STORAGE_FORMAT_NEWER")) this.handler.outdated(error);
@@ -260,7 +277,8 @@ export class NatsTransport implements Transport {
       const answer = await this.handler.answer(kind, request as never);
       const bytes =
         kind === "ask" ? ((answer as Partial<AskResult>).reply?.content.length ?? 0) : 0;
-      this.sendCall(from, kind, { type: "answer", id, answer }, bytes);
+      const mark = kind === "receipt" && { isReceipt: true };
+      this.sendCall(from, kind, { type: "answer", id, answer, ...mark }, bytes);
     } catch (thrown) {
       // The reason for which this node has left, such as a duplicate id, is not the caller's error. It retries at the next owner.
       const failure = failureOf(id, this.isClosed ? unanswered(this.self) : thrown);

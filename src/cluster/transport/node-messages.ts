@@ -56,6 +56,8 @@ export interface NodeRequests {
   "agent-log": { readonly request: AgentLogRequest; readonly answer: AgentLogPart | undefined };
   /** Nodes of earlier releases answer with an error. */
   rates: { readonly request: undefined; readonly answer: RatesReport | undefined };
+  /** The answer says that all earlier messages have arrived. See pacer.ts. Nodes of earlier releases answer with an error, which serves as well. */
+  receipt: { readonly request: undefined; readonly answer: undefined };
   /** Tells a node to give up its partitions, or to accept partitions again. */
   drain: { readonly request: { readonly isDraining: boolean }; readonly answer: unknown };
   /** Tells the leader to hand the leadership over. */

@@ -22,6 +22,7 @@ function nodeOf(
   seed: number,
   answer?: () => Promise<unknown>,
   version = 1,
+  received: TransportHandler["received"] = () => undefined,
 ): NatsTransport {
   const config = loadConfig({ sets: [`node.id=${self}`] });
   const time = { clock: { ...systemClock, monotonicMs: () => nowMs }, scheduler: systemScheduler };
@@ -34,7 +35,7 @@ function nodeOf(
   const handler = {
     clusterVersion: () => version,
     answer,
-    received: () => undefined,
+    received,
   } as unknown as TransportHandler;
   return new NatsTransport(options, new SeededRandom(seed), handler);
 }
@@ -106,3 +107,30 @@ test("a node that leaves the cluster lets the caller retry, instead of answering
   work.reject(usedId("twin"));
   await expect(request).rejects.toMatchObject({ code: "PARTITION_UNAVAILABLE" });
 });
+
+test.for(["answers", "does not know", "never gets"])(
+  "only a report overtakes a large message to a node that %s requests for receipts",
+  async (receipts) => {
+    const [from, to] = [`sender-${receipts}`, `receiver-${receipts}`].map((id) =>
+      id.replaceAll(" ", "-"),
+    );
+    const got: string[] = [];
+    const answer = (kind: string): Promise<unknown> => {
+      if (kind !== "receipt") return Promise.resolve(got.push(kind));
+      return receipts === "does not know" ? Promise.reject(new Error(kind)) : Promise.resolve();
+    };
+    nodeOf(to!, 1, answer as never, 1, (_, { kind }) => got.push(kind));
+    const sender = nodeOf(from!, 2);
+    const request = (kind: "ask" | "send", bytes: number): Promise<unknown> =>
+      sender.request(to!, kind, { input: { content: Buffer.alloc(bytes) } } as never, 60_000);
+    if (receipts === "never gets") silenced = from!;
+    const calls = Promise.allSettled([request("ask", 32 * 1024 * 1024), request("send", 1)]);
+    silenced = "";
+    sender.post(to!, { kind: "report", report: { id: from, open: [] } as never });
+    if (receipts === "never gets") sender.failRequests(to);
+    await calls;
+    await request("send", 1);
+    const passed = receipts === "never gets" ? [] : ["ask", "send"];
+    expect(got).toEqual(["report", ...passed, "send"]);
+  },
+);
