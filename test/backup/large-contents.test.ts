@@ -21,7 +21,10 @@ const ROOMY = "storage.sizeBytesMax=536870912";
 async function start(directory: string, sets: readonly string[]) {
   const server = await startServerProcess({ directory, sets: [ROOMY, ...sets] });
   const client = connect({ endpoint: server.endpoint });
-  const stop = async (signal: NodeJS.Signals) => void (client.close(), await server.kill(signal));
+  const stop = async (signal: NodeJS.Signals) => {
+    client.close();
+    await server.kill(signal);
+  };
   onTestFinished(() => stop("SIGKILL"));
   const deploy = (name: string) => {
     const value = { language: "typescript", files: { "index.ts": PASSER } };
@@ -93,12 +96,15 @@ test("a restore from the archive has them", async () => {
   await fill(original);
   await caughtUp(await archiveAt(archive));
   await original.stop("SIGKILL");
-  const { code, output } = await restore(["--from", archive, "--to-directory", restored], [ROOMY]);
+  const { code, output } = await restore(
+    ["--from", archive, "--to-directory", restored],
+    [ROOMY, ...sets],
+  );
   expect(code, output).toBe(0);
   await expectFilled(await start(restored, sets));
 });
 
-test("an erasure leaves no part, and a reply that is gone is not made again", async () => {
+test("an erasure leaves no part of a deleted actor", async () => {
   const directory = join(testFolder(), "data");
   const node = await start(directory, [...QUICK, "limits.dedupWindowMs=1000"]);
   const { client, deploy, ask, caxton } = node;
@@ -117,8 +123,9 @@ test("an erasure leaves no part, and a reply that is gone is not made again", as
 }, 120_000);
 
 test("the history of a quiet namespace keeps them while another one fills the log", async () => {
-  const node = await start(join(testFolder(), "data"), CROWDED);
-  const content = CONTENT.subarray(0, 600_000);
+  const limits = ["limits.effectsBytesMax=100000", `limits.sentBytesMax=${MIB}`];
+  const node = await start(join(testFolder(), "data"), [...CROWDED, ...limits]);
+  const content = CONTENT.subarray(0, 130_000);
   await Promise.all([node.deploy("passer"), deployTeller(node.client, "shop/upload")]);
   await node.ask("passer/a", { do: "echo" }, undefined, content);
   await node.ask("passer/a", { do: "note" }, undefined, Buffer.from("later"));

@@ -57,6 +57,13 @@ beforeAll(async () => {
 afterAll(() => server.dispose());
 
 describe("a handler in Python", () => {
+  test("passes 32 MiB on and back with the default limits", { timeout: 120_000 }, async () => {
+    await server.deploy("relay/agent.py");
+    const body = randomBytes(32 * 1024 * 1024);
+    const response = await caller("relay")("/", { method: "POST", body });
+    expect(sha256(await response.bytes())).toBe(sha256(body));
+  });
+
   test("gets the requests in place of the app if the manifest says so", async () => {
     await server.deploy("guarded/agent.py");
     expect(await textOf(caller("guarded")("/report"))).toBe("refused");

@@ -260,8 +260,10 @@ export class Ledger {
         coverage.hit("checkpoint named");
       },
       systemSend: (_no, frame, offset, length) => {
-        if (isPart(frame, offset))
-          return this.part(partition, book, frame.subarray(offset, offset + length));
+        if (isPart(frame, offset)) {
+          this.part(partition, book, frame.subarray(offset, offset + length));
+          return;
+        }
         const isPiped = (envelopeFlags(frame, offset) & FLAG_CLIENT) !== 0;
         coverage.hit(isPiped ? "HTTP response piped to a client" : "failure sent to an asker");
         this.send(partition, book, frame.subarray(offset, offset + length), false);

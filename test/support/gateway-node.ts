@@ -58,7 +58,9 @@ accounts {
 }
 `;
 
-export function startDoorServer(more: { syncAlways?: boolean } = {}): Promise<NatsServer> {
+export function startDoorServer(
+  more: { syncAlways?: boolean; maxPayloadBytes?: number } = {},
+): Promise<NatsServer> {
   return startNatsServer({
     syncAlways: false,
     configuration: ACCOUNTS,

@@ -35,5 +35,5 @@ export function onSocketMessage(socket, { content }) {
 export const digestOf = (bytes: Uint8Array | string): string => hash("sha256", bytes);
 
 export async function seenBy(client: CaxtonClient, address: string): Promise<string[]> {
-  return (await client.ask(address, "", { headers: { do: "seen" } })).json() as string[];
+  return (await client.ask(address, "", { headers: { do: "seen" } })).json<string[]>();
 }

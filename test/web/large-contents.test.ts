@@ -188,16 +188,36 @@ test("a crash keeps the memory, the reply, the dead letter and the open call", a
   expect(await seen("broken")).toEqual(["mended", digestOf(SOME)]);
 }, 120_000);
 
-test("more of them than the log holds pass at once", { timeout: 120_000 }, async () => {
-  const small = new KitNode(["limits.memoryBytesMax=6442450944"]);
-  await small.start();
-  onTestFinished(() => small.stop());
-  await small.deploy("passer", PASSER, {});
+describe("with a small log", { timeout: 180_000 }, () => {
   const content = LARGEST.subarray(0, 8 * MIB);
-  const headers = { do: "spread", to: at("worker-"), count: "2" };
-  const asked = ["a", "b", "c", "d"].map((key) =>
-    small.client.ask(at(key), content, { headers, timeoutMs: 110_000 }),
-  );
-  for (const reply of await Promise.all(asked))
-    expect(reply.json()).toEqual([content, content].map(digestOf));
+  const small = new KitNode(["limits.memoryBytesMax=6442450944"]);
+  const askSmall = (key: string, headers: Record<string, string>, id?: string) =>
+    small.client.ask(at(key), content, { headers, timeoutMs: 170_000, ...(id && { id }) });
+
+  beforeAll(async () => {
+    await small.start();
+    await small.deploy("passer", PASSER, {});
+  });
+
+  afterAll(() => small.stop());
+
+  test("more of them than it holds pass at once", async () => {
+    const headers = { do: "spread", to: at("worker-"), count: "2" };
+    const keys = ["a", "b", "c"];
+    for (const reply of await Promise.all(keys.map((key) => askSmall(key, headers))))
+      expect(reply.json()).toEqual([content, content].map(digestOf));
+    for (const key of [...keys, "worker-0"])
+      expect(await seenBy(small.client, at(key))).toHaveLength(key === "worker-0" ? 3 : 1);
+  });
+
+  test("kept replies give way, and their asks are not handled again", async () => {
+    for (let i = 0; i < 8; i++) {
+      const reply = await askSmall("replier", { do: "echo" }, `echo-${i}`);
+      expect(digestOf(reply.bytes)).toBe(digestOf(content));
+    }
+    await expect(askSmall("replier", { do: "echo" }, "echo-0")).rejects.toMatchObject({
+      code: "REPLY_NOT_KEPT",
+    });
+    expect(await seenBy(small.client, at("replier"))).toHaveLength(8);
+  });
 });

@@ -22,7 +22,7 @@ let node: DoorNode;
 
 beforeEach(async () => {
   directory = newDirectory();
-  server = await startDoorServer();
+  server = await startDoorServer({ maxPayloadBytes: 4_000_000 });
   client = await connectAs(server, "client");
   await start();
 });
@@ -68,6 +68,13 @@ test("every agent that subscribes gets each message once and in order, others no
   for (const amount of ["1", "2", "3"]) await js.publish("caxton.v1.topic.numbers.a.b", amount);
   await until(async () => (await stateOf("adder", "total")) === "6 3");
   await expect.poll(() => stateOf("sequence", "feed")).toBe(inOrder(50));
+});
+
+test("a message that no frame can hold does not block the later ones", async () => {
+  await node.deploy("sequence", "{subscribe: [feeds.*]}");
+  await jetstream(client).publish("caxton.v1.topic.feeds.one", Buffer.alloc(3_000_000));
+  await publish("feeds.one", 1, 3);
+  await expect.poll(() => stateOf("sequence", "feed")).toBe(inOrder(3));
 });
 
 test("two agents of one partition both get it", async () => {

@@ -96,10 +96,9 @@ describe("a request with more values than any valid one is refused before it is 
     const check = (method: string, json: Buffer) => () => checkJsonValues(method, json, config);
     expect(check("DeployAgent", deploy(5000))).not.toThrow();
     expect(check("DeployAgent", deploy(COUNT))).toThrow("more than 10000 values");
-    const { messageBytesMax } = config.current.limits;
-    const content = (bytes: number) => Buffer.from(`{"content":[${"1,".repeat(bytes / 2)}1]}`);
-    expect(check("Ask", content(messageBytesMax))).not.toThrow();
-    expect(check("Ask", content(2 * messageBytesMax))).toThrow("more than 141072 values");
+    const content = (values: number) => Buffer.from(`{"content":[${"1,".repeat(values)}1]}`);
+    expect(check("Ask", content(2_000_000))).not.toThrow();
+    expect(check("Ask", content(2_010_000))).toThrow("more than 2010000 values");
   });
 
   test("protobuf", () => {

@@ -179,7 +179,10 @@ export class Mail {
         else if (logged !== envelope) this.parts.abort([logged]);
       });
     };
-    if (!this.parts.isLarge(envelope)) return write(envelope);
+    if (!this.parts.isLarge(envelope)) {
+      write(envelope);
+      return;
+    }
     const messages = [assembledHere(envelope)];
     this.parts.upload({ messages, isWanted: isDue, done: (stubs) => stubs && write(stubs[0]!) });
   }
@@ -217,8 +220,13 @@ export class Mail {
   /** Accepts a message from or to an ephemeral actor. Keeps a reference to `bytes`. */
   acceptUnlogged(bytes: Buffer, offset: number, length: number): void {
     // A receiver may still sleep if its agent is about to become ephemeral.
-    if (!this.ports.isForEphemeral(bytes, offset) || !this.host.waker.knowsReceiver(bytes, offset))
-      return this.logUnlogged(bytes.subarray(offset, offset + length));
+    if (
+      !this.ports.isForEphemeral(bytes, offset) ||
+      !this.host.waker.knowsReceiver(bytes, offset)
+    ) {
+      this.logUnlogged(bytes.subarray(offset, offset + length));
+      return;
+    }
     const refusal = loggedRefusal(refusalFlags(this.state, bytes, offset));
     const delivery = this.state.deliver(bytes, offset, length, -1, false, refusal);
     this.delivered(delivery);
@@ -236,7 +244,10 @@ export class Mail {
       };
       this.frames.whenRelayedSpace(need, accept, () => this.host.waker.mayRelay(logged, 0));
     };
-    if (!this.parts.isLarge(envelope)) return write(envelope);
+    if (!this.parts.isLarge(envelope)) {
+      write(envelope);
+      return;
+    }
     const later: Buffer[] = [];
     this.behindLarge.set(receiverOf(envelope), later);
     const done = (stubs: Buffer[] | undefined): void => {

@@ -134,8 +134,10 @@ export class AnsweredWebhooks {
     if (this.countMax === 0 || !mayBeRetried(entry.key) || !isFinal(entry)) return;
     this.forget(entry);
     // The log does not keep the parts of a large reply for days.
-    if (entry.outcome?.kind === "reply" && isStub(entry.outcome.envelope, 0))
-      return this.receipts.add(entry.key, statusOf(entry), entry.keptFromMs);
+    if (entry.outcome?.kind === "reply" && isStub(entry.outcome.envelope, 0)) {
+      this.receipts.add(entry.key, statusOf(entry), entry.keptFromMs);
+      return;
+    }
     this.entries.set(entry.key, entry);
     const namespace = namespaceOf(entry.key);
     const share = this.shares.get(namespace) ?? { entries: new Set(), bytes: 0 };

@@ -161,7 +161,10 @@ export class DeferredTurns {
     earlier: readonly Buffer[],
     then: (stubs: Buffer[]) => void,
   ): void {
-    if (messages.length === 0) return then([]);
+    if (messages.length === 0) {
+      then([]);
+      return;
+    }
     this.#host.mail.parts.upload({
       messages,
       isWanted: () => this.#isCurrent(deferred),
@@ -174,10 +177,16 @@ export class DeferredTurns {
     const { state, frames, mail } = this.#host;
     const { message } = deferred;
     if (!message.isAssembled) this.#ports.keepInLog(message);
-    if (!message.isAssembled || !message.isBelow(state.logFloor)) return then();
+    if (!message.isAssembled || !message.isBelow(state.logFloor)) {
+      then();
+      return;
+    }
     this.#upload(deferred, [assembledHere(message.bytes)], earlier, ([stub]) => {
       frames.whenSpace(TURN_OVERHEAD_BYTES + stub!.length, () => {
-        if (message.consumed) return mail.parts.abort([stub!]);
+        if (message.consumed) {
+          mail.parts.abort([stub!]);
+          return;
+        }
         const at = frames.writer.moved(message.seq, stub!, 0, stub!.length);
         state.moved(message, stub!, 0, frames.position(at));
       });
@@ -195,7 +204,10 @@ export class DeferredTurns {
     const { frames, waker } = this.#host;
     const { actor } = deferred;
     const write = (): void => {
-      if (!this.#isCurrent(deferred) || !mayWrite()) return this.#abandon(deferred, stubs);
+      if (!this.#isCurrent(deferred) || !mayWrite()) {
+        this.#abandon(deferred, stubs);
+        return;
+      }
       this.#remove(deferred);
       this.#setbacks.delete(actor);
       actor.phase = IDLE;

@@ -392,8 +392,10 @@ export class Turns {
     const sendsLarge =
       batch.isLarge(i) && end - start > actor.revision.manifest.limits.effectsBytesMax;
     const lacksParts = message.isAssembled && message.isBelow(this.state.logFloor);
-    if (isLogged && (sendsLarge || lacksParts))
-      return this.defer(turn, changed ?? ring.take(from, to));
+    if (isLogged && (sendsLarge || lacksParts)) {
+      this.defer(turn, changed ?? ring.take(from, to));
+      return;
+    }
     this.host.oldWork.turn(turn, effects, start, end);
     if (isLogged) this.log(turn, effects, start, end);
     else this.finish(turn, effects, start, end, this.mail.unlogged);

@@ -323,7 +323,10 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
   }
 
   #write({ bytes, isBinary }: wire.Frame): void {
-    if (bytes.length > SMALL_MESSAGE_BYTES_MAX) return this.#writeLarge(bytes, isBinary);
+    if (bytes.length > SMALL_MESSAGE_BYTES_MAX) {
+      this.#writeLarge(bytes, isBinary);
+      return;
+    }
     this.#connection!.send(bytes, { binary: isBinary });
     this.#unpingedBytes += bytes.length;
     if (this.#unpingedBytes < PING_BYTES) return;

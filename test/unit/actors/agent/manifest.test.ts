@@ -72,7 +72,9 @@ describe("compileManifest", () => {
         callDepthMax: 1000,
         mailboxMessagesMax: 10_000,
         mailboxBytesMax: 67_108_864,
-        messageBytesMax: 262_144,
+        mailboxReserveBytes: 469_762_048,
+        messageBytesMax: 33_554_432,
+        sentBytesMax: 268_435_456,
         effectsBytesMax: 524_288,
         stateBytesMax: 1_048_576,
         timersMax: 1000,
@@ -195,16 +197,16 @@ describe("rejects", () => {
     ],
     [
       "limits above those of the node",
-      `${MINIMAL}spec: {limits: {messageBytesMax: 262145, effectsBytesMax: 524289, fuelPerMessage: 1000000000000}}`,
+      `${MINIMAL}spec: {limits: {messageBytesMax: 33554433, effectsBytesMax: 524289, fuelPerMessage: 1000000000000}}`,
       [
-        "spec.limits.messageBytesMax: must be at most the node's limits.messageBytesMax (262144), found 262145",
+        "spec.limits.messageBytesMax: must be at most the node's limits.messageBytesMax (33554432), found 33554433",
         "spec.limits.effectsBytesMax: must be at most the node's limits.effectsBytesMax (524288), found 524289",
         "spec.limits.fuelPerMessage: must be at most the node's limits.fuelPerMessageMax (20000000000), found 1000000000000",
       ],
     ],
     [
       "a mailbox smaller than a message",
-      `${MINIMAL}spec: {limits: {mailboxBytesMax: 10}}`,
+      `${MINIMAL}spec: {limits: {mailboxBytesMax: 10, messageBytesMax: 262144}}`,
       ["spec.limits.mailboxBytesMax: must be at least messageBytesMax (262144), found 10"],
     ],
     [

@@ -76,3 +76,15 @@ test("skips the lost numbers if the operator has accepted the loss", async () =>
     received: [[3, 2]],
   });
 });
+
+test.each([
+  [[2, 4, 3], [3]],
+  [[2, 4, 4], []],
+  [[2, 4, 1], []],
+] as const)(
+  "keeps unfinished contents only if their stubs can follow: %j",
+  async (numbers, intact) => {
+    const ends = pair(...(numbers as [number, number, number]));
+    expect(await check(ends[1]!, ends, { isLossAccepted: true })).toMatchObject({ intact });
+  },
+);

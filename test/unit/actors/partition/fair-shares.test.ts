@@ -31,7 +31,12 @@ function batch(shares: FairShares, ready: ReadyQueue, max = Infinity): string[] 
 describe("agents that have work", () => {
   test("take turns, however many actors one of them has", () => {
     const shares = new FairShares(UNSAVED_BYTES_MAX, STOPPED);
-    const ready = new ReadyQueue(shares, { tried: undefined }, { isOverShare: () => false }, Infinity);
+    const ready = new ReadyQueue(
+      shares,
+      { tried: undefined },
+      { isOverShare: () => false },
+      Infinity,
+    );
     for (let i = 0; i < 1000; i++) ready.push(actorOf("many"));
     ready.push(actorOf("one"));
     expect(batch(shares, ready, 3)).toEqual(["many", "one", "many"]);
@@ -39,7 +44,12 @@ describe("agents that have work", () => {
 
   test("run before one that has used more time", () => {
     const shares = new FairShares(UNSAVED_BYTES_MAX, STOPPED);
-    const ready = new ReadyQueue(shares, { tried: undefined }, { isOverShare: () => false }, Infinity);
+    const ready = new ReadyQueue(
+      shares,
+      { tried: undefined },
+      { isOverShare: () => false },
+      Infinity,
+    );
     ready.push(actorOf("greedy"));
     expect(batch(shares, ready)).toEqual(["greedy"]);
     shares.charge("one/greedy", 1000, 0, 0);
@@ -50,7 +60,12 @@ describe("agents that have work", () => {
 
   test("run first after a pause, but can't save up much unused time", () => {
     const shares = new FairShares(UNSAVED_BYTES_MAX, STOPPED);
-    const ready = new ReadyQueue(shares, { tried: undefined }, { isOverShare: () => false }, Infinity);
+    const ready = new ReadyQueue(
+      shares,
+      { tried: undefined },
+      { isOverShare: () => false },
+      Infinity,
+    );
     for (const name of ["busy", "idle"]) ready.push(actorOf(name));
     batch(shares, ready);
     shares.charge("one/idle", 0, 0, 0);
@@ -68,7 +83,12 @@ describe("agents that have work", () => {
 
   test("wait for the disk while most of the unsaved bytes are theirs", () => {
     const shares = new FairShares(UNSAVED_BYTES_MAX, STOPPED);
-    const ready = new ReadyQueue(shares, { tried: undefined }, { isOverShare: () => false }, Infinity);
+    const ready = new ReadyQueue(
+      shares,
+      { tried: undefined },
+      { isOverShare: () => false },
+      Infinity,
+    );
     for (const name of ["writer", "modest"]) ready.push(actorOf(name));
     batch(shares, ready);
     const frame: Written[] = [];
@@ -87,7 +107,12 @@ describe("namespaces that have work", () => {
 
   function busy(agents: readonly string[]) {
     const shares = new FairShares(UNSAVED_BYTES_MAX, STOPPED);
-    const ready = new ReadyQueue(shares, { tried: undefined }, { isOverShare: () => false }, Infinity);
+    const ready = new ReadyQueue(
+      shares,
+      { tried: undefined },
+      { isOverShare: () => false },
+      Infinity,
+    );
     for (const agent of agents) ready.push(actorOf(agent));
     /** Lets each turn end with `finish`, and makes its agent ready again. Returns the agents of all turns. */
     const run = (turns: number, finish: (agent: string) => unknown) =>

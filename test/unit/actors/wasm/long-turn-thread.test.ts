@@ -15,7 +15,7 @@ test("a crash of the thread ends its turn as a failure of the host, and the next
   process.on("worker", note);
   onTestFinished(() => void process.off("worker", note));
   const actor = { state: [], handlers: [], asks: [], timers: [], inbox: [], agent: {} };
-  const message = { bytes: Buffer.alloc(0), offset: 0, length: 0 };
+  const message = { ownBytes: () => Buffer.alloc(0) };
   const turn = { actor, message, revision: { moduleSha256: "a" } };
   for (const count of [1, 2]) {
     // A request without a memory makes the thread throw.

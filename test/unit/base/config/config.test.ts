@@ -120,7 +120,7 @@ describe("values", () => {
     expect(config.partitions.count).toBe(16);
     expect(config.workers.count).toBeGreaterThan(0);
     expect(config.limits).toMatchObject({
-      messageBytesMax: 262_144,
+      messageBytesMax: 33_554_432,
       effectsBytesMax: 524_288,
       frameBytesMax: 1_032_192,
       dedupWindowMs: 120_000,

@@ -35,7 +35,7 @@ test("a reload changes what it can, and names the rest", () => {
   writeFileSync(file, "log: {level: debug}\nlimits: {deadLettersMax: 6, messageBytesMax: 1000}\n");
   expect(live.reload()).toEqual({
     applied: [
-      { key: "limits.messageBytesMax", before: "262144", after: "1000" },
+      { key: "limits.messageBytesMax", before: "33554432", after: "1000" },
       { key: "log.level", before: '"warn"', after: '"debug"' },
     ],
     needsRestart: [{ key: "limits.deadLettersMax", before: "5", after: "6" }],
