@@ -24,7 +24,12 @@ let callers: Callers;
 let admin: CaxtonClient;
 
 beforeAll(async () => {
-  const limits = ["clientIdsMax=500", "inflightBytesMax=1048576", "receivingBytesMax=1048576"];
+  const limits = [
+    "clientIdsMax=500",
+    "inflightBytesMax=1048576",
+    "receivingBytesMax=1048576",
+    "messageBytesMax=262144",
+  ];
   const sets = [`api.grpc.streamsMax=${CALLS_MAX}`, "api.drainMs=60000", "audit.include=messages"];
   server = await startServerProcess({
     env: WITH_OPERATOR,

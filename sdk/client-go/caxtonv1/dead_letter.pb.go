@@ -120,7 +120,7 @@ type ListDeadLettersRequest struct {
 	// Empty lists all.
 	Namespace string `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Agent     string `protobuf:"bytes,2,opt,name=agent,proto3" json:"agent,omitempty"`
-	// 0 means 100; at most 1,000.
+	// 0 means 100; at most 1,000. A page also ends at 32 MiB of contents, so only an empty token ends the list.
 	PageSize      uint32 `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	PageToken     string `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -37,7 +37,7 @@ export interface ListDeadLettersRequest {
   /** Empty lists all. */
   namespace: string;
   agent: string;
-  /** 0 means 100; at most 1,000. */
+  /** 0 means 100; at most 1,000. A page also ends at 32 MiB of contents, so only an empty token ends the list. */
   pageSize: number;
   pageToken: string;
 }
