@@ -50,7 +50,7 @@ const modules = new Map(
 const SPEC = [
   "config: {colour: blue, empty: '', long: " + "c".repeat(3000) + "}",
   "flags: {on: true, off: false, prompt: {split: {a: 100, b: 0}, keys: {one: b}}}",
-  "limits: {stateBytesMax: 300000, timersMax: 3, asksPendingMax: 3}",
+  "limits: {messageBytesMax: 262144, stateBytesMax: 300000, timersMax: 3, asksPendingMax: 3}",
 ].join(", ");
 
 /** Whose author has promises instead of numbers, and no pointers. */

@@ -13,7 +13,7 @@ const REENTRANT = { ...ONCE, reentrant: true };
 
 beforeAll(async () => {
   node = await AgentKernel.start(["egress.allowedAddresses=127.0.0.1"]);
-  await node.deploy("gate", GATE, REENTRANT);
+  await node.deploy("gate", GATE, { ...REENTRANT, limits: { messageBytesMax: 262_144 } });
   await node.deploy(
     "notes",
     `const l = []; export const onMessage = (m) => m.text ? void l.push(m.text) : l.join();`,

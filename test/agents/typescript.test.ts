@@ -25,6 +25,7 @@ const config = loadConfig({
     "workers.count=1",
     "partitions.count=4",
     "limits.buildCpuMsMax=5000",
+    "limits.messageBytesMax=262144",
     "limits.bundleBytesMax=8388608",
   ],
 });
