@@ -14,7 +14,7 @@ export const socketLimitsSchema = z
     }),
     unreadBytesMax: z.int().min(1024).max(268_435_456).default(2_097_152).meta({
       description:
-        "Bytes that wait in the node for one client. A client that leaves more unread is disconnected. With the default, messages above 1 MiB may take another 64 MiB.",
+        "Bytes that wait in the node for one client. A client that leaves more unread is disconnected. Unless it is below the default, messages above 1 MiB may take another 64 MiB.",
     }),
     resumeMs: z.int().min(0).max(3_600_000).default(30_000).meta({
       description:

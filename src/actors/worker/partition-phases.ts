@@ -84,7 +84,7 @@ export class PartitionPhases {
   pause(partition: HostedPartition): void {
     if (partition.phase !== "open") return;
     partition.phase = "paused";
-    partition.processor.turns.deferred.makeSpace();
+    partition.processor.turns.deferred.dropForFullLog();
   }
 
   resume(partition: HostedPartition): void {

@@ -17,7 +17,7 @@ export type MessageLimits = Readonly<typeof MESSAGE_LIMITS>;
 /** A log must have space for the contents of a turn as they are sent and as they arrive, besides its other entries. */
 const LOG_BYTES_PER_SENT_BYTE = 4;
 
-/** `logBytes` is the size of the smallest log that partitions share. */
+/** `logBytes` is the size of the embedded log or of one log stream. */
 export function messageLimits(
   given: { readonly [Name in keyof MessageLimits | "inflightBytesMax"]?: number | undefined },
   logBytes: number,

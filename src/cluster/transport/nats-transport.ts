@@ -163,6 +163,7 @@ export class NatsTransport implements Transport {
   close(): void {
     this.isClosed = true;
     this.batches.flush();
+    this.pacer.close();
     for (const subscription of this.subscriptions) subscription.unsubscribe();
     this.failRequests();
   }

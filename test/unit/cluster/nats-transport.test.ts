@@ -130,7 +130,7 @@ test.for(["answers", "does not know", "never gets"])(
     if (receipts === "never gets") sender.failRequests(to);
     await calls;
     await request("send", 1);
-    const passed = receipts === "never gets" ? [] : ["ask", "send"];
-    expect(got).toEqual(["report", ...passed, "send"]);
+    const large = receipts === "never gets" ? [] : ["ask"];
+    expect(got).toEqual(["report", ...large, "send", "send"]);
   },
 );

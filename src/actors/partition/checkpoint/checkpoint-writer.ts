@@ -241,15 +241,10 @@ class CheckpointWriter {
   private surveyParts(): void {
     const { contents, clients, time, local, logFloor } = this.state;
     const servedMs = Math.max(time.entryMs, time.elapsedMs) - time.pausedMs;
-    const ofReplies = clients.oldestFrame(
-      servedMs,
-      local.trimsFor ? REPLY_MS_MAX[local.trimsFor] : Infinity,
-    );
-    const oldest = Math.min(
-      local.trimsFor === "full-log" ? Infinity : contents.oldestFrame,
-      ofReplies,
-    );
-    this.logFloor = Math.min(this.logFloor, Math.max(logFloor, oldest));
+    const ageMsMax = local.trimsFor ? REPLY_MS_MAX[local.trimsFor] : Infinity;
+    this.logFloor = Math.min(this.logFloor, clients.oldestFrame(servedMs, ageMsMax, logFloor));
+    if (local.trimsFor !== "full-log")
+      this.logFloor = Math.min(this.logFloor, Math.max(logFloor, contents.oldestFrame));
   }
 
   private surveyOutbox(outbox: Outbox): void {

@@ -30,7 +30,7 @@ const FRAME_SHARE_BYTES = 2 * PART_BYTES;
 /** Bytes of parts that another partition has not acknowledged. Messages of other actors to that partition wait behind them. */
 const WINDOW_BYTES = 6 * PART_BYTES;
 
-/** Only a few uploads above this size are in progress at once, because their receivers and checkpoints have each unfinished content. */
+/** Only a few uploads above this size are in progress for one destination, because their receivers and checkpoints have each unfinished content. */
 const SHORT_UPLOAD_BYTES_MAX = 32 * PART_BYTES;
 const LONG_UPLOADS_MAX = 2;
 
@@ -65,7 +65,8 @@ export class PartWriter {
   /** The outbox numbers and lengths of the newest parts, by destination partition. */
   readonly #inFlight = new Map<number, { readonly n: number; readonly length: number }[]>();
   /** The long uploads that have not begun, oldest first. */
-  readonly #queued = new Queue<Upload>();
+  #queued: Upload[] = [];
+  #mayAdmit = false;
   readonly #long = new Set<Upload>();
   #waitsForSpace = false;
 
@@ -91,6 +92,7 @@ export class PartWriter {
     const isLong =
       sum(request.messages.map(({ envelope }) => envelope.length)) > SHORT_UPLOAD_BYTES_MAX;
     (isLong ? this.#queued : this.#uploads).push({ ...request, stubs: [], current: undefined });
+    this.#mayAdmit = true;
     this.#host.ports.schedule();
   }
 
@@ -107,11 +109,7 @@ export class PartWriter {
   /** Called in each round of the worker's loop. A commit or an acknowledgement starts the next round. */
   step(): void {
     const uploads = this.#uploads;
-    while (this.#queued.length > 0 && this.#long.size < LONG_UPLOADS_MAX) {
-      const upload = this.#queued.shift()!;
-      this.#long.add(upload);
-      uploads.push(upload);
-    }
+    if (this.#mayAdmit) this.#admit();
     for (let waiting = 0; waiting < uploads.length && !this.#waitsForSpace;) {
       const upload = uploads.shift()!;
       if (!upload.isWanted()) {
@@ -128,10 +126,29 @@ export class PartWriter {
     }
   }
 
-  #mayWrite({ messages, stubs }: Upload): boolean {
+  /** Begins the queued uploads whose destinations have few others, and those that only need to be aborted. */
+  #admit(): void {
+    this.#mayAdmit = false;
+    const busy = [...this.#long].map((upload) => this.#destinationOf(upload));
+    this.#queued = this.#queued.filter((upload) => {
+      const destination = this.#destinationOf(upload);
+      const isFull = busy.filter((each) => each === destination).length >= LONG_UPLOADS_MAX;
+      if (isFull && upload.isWanted()) return true;
+      busy.push(destination);
+      this.#long.add(upload);
+      this.#uploads.push(upload);
+      return false;
+    });
+  }
+
+  #destinationOf({ messages, stubs }: Upload): number {
+    return this.#host.state.destinationOf(hashAddressText(messages[stubs.length]!.receiver));
+  }
+
+  #mayWrite(upload: Upload): boolean {
     const { state, frames } = this.#host;
     if (frames.isQuiescing || frames.openFrame.partBytes >= FRAME_SHARE_BYTES) return false;
-    const destination = state.destinationOf(hashAddressText(messages[stubs.length]!.receiver));
+    const destination = this.#destinationOf(upload);
     const parts = this.#inFlight.get(destination) ?? [];
     while (parts[0] !== undefined && parts[0].n < state.outbox(destination).firstN) parts.shift();
     return parts.reduce((sum, { length }) => sum + length, 0) < WINDOW_BYTES;
@@ -155,6 +172,7 @@ export class PartWriter {
       if (from + PART_BYTES >= envelope.length) {
         stubs.push(encodeStub(envelope, head.id, parts));
         upload.current = undefined;
+        this.#mayAdmit = true;
       }
       if (stubs.length < messages.length) this.#uploads.push(upload);
       else this.#end(upload, stubs);
@@ -162,6 +180,7 @@ export class PartWriter {
   }
 
   #end(upload: Upload, stubs: Buffer[] | undefined): void {
+    this.#mayAdmit = true;
     if (this.#long.delete(upload)) this.#host.ports.schedule();
     upload.done(stubs);
   }

@@ -145,18 +145,18 @@ export class ClientIds {
     yield* this.entries.values();
   }
 
-  /** Returns the oldest frame with a part of a reply that is within its window and younger than `ageMsMax`, or Infinity. */
-  oldestFrame(nowMs: number, ageMsMax: number): number {
+  /** Returns the oldest frame from `logFloor` on that begins a reply which is within its window and younger than `ageMsMax`, or Infinity. */
+  oldestFrame(nowMs: number, ageMsMax: number, logFloor: number): number {
     if (!this.mayHaveStubs) return Infinity;
-    const keptMs = Math.min(this.settings.dedupWindowMs, ageMsMax);
     // The client of a superseded ask has its reply.
-    const frames = [...this.series.entries.values(), ...this.entries.values()]
-      .filter(({ keptFromMs }) => keptFromMs + keptMs > nowMs)
-      .flatMap((entry) => [stubOf(entry)].filter((stub) => stub !== undefined))
-      .map((stub) => sequenceOf(partsOf(stub, 0)[0]!.position));
-    const oldest = minOf(frames);
-    this.mayHaveStubs = oldest < Infinity;
-    return oldest;
+    const kept = [...this.series.entries.values(), ...this.entries.values()].flatMap((entry) => {
+      const [stub, ageMs] = [stubOf(entry), nowMs - entry.keptFromMs];
+      if (stub === undefined || ageMs >= this.settings.dedupWindowMs) return [];
+      const frame = sequenceOf(partsOf(stub, 0)[0]!.position);
+      return frame < logFloor ? [] : [{ frame, ageMs }];
+    });
+    this.mayHaveStubs = kept.length > 0;
+    return minOf(kept.filter(({ ageMs }) => ageMs < ageMsMax).map(({ frame }) => frame));
   }
 
   /** Replaces the stubs among the replies with whole envelopes. Called before a split, whose heirs lack the log. */

@@ -70,7 +70,7 @@ export function withLostCallback(envelope: Buffer): Buffer {
   return copy;
 }
 
-function bytesOf(records: readonly DeadLetterRecord[]): number {
+function sizeOf(records: readonly DeadLetterRecord[]): number {
   return sum(records.map(({ envelope }) => envelope.length));
 }
 
@@ -130,7 +130,7 @@ export class DeadLetterStore {
     let bytes = this.countedBytes(limits);
     if (bytes > deadLetterBytesMax && this.largeBytes > limits.largeDeadLetterBytesMax) {
       const shares = Map.groupBy(this.large, ({ envelope }) => namespaceOf(receiverOf(envelope)));
-      return [largestShare(shares, bytesOf)[0]!.seq];
+      return [largestShare(shares, sizeOf)[0]!.seq];
     }
     // Evicting a large letter would free no counted bytes.
     const spared = bytes > deadLetterBytesMax ? this.large : new Set<DeadLetterRecord>();
@@ -138,7 +138,7 @@ export class DeadLetterStore {
       Array.from(this.shares, ([name, share]) => {
         const own = [...spared.intersection(share.records)];
         const oldest = share.records.values().filter((record) => !spared.has(record));
-        const [count, ownBytes] = [share.records.size - own.length, share.bytes - bytesOf(own)];
+        const [count, ownBytes] = [share.records.size - own.length, share.bytes - sizeOf(own)];
         return [name, { count, bytes: ownBytes, oldest }];
       }),
     );

@@ -37,7 +37,7 @@ interface Deferred extends ActorBefore {
 }
 
 /** Kept from a dropped turn of an actor until one is written. */
-interface Setback {
+interface Retry {
   /** Upper bound of the next delay. */
   delayMsMax: number;
   mustWait: boolean;
@@ -53,7 +53,7 @@ export class DeferredTurns {
   readonly #host: TurnHost;
   readonly #ports: DeferredTurnsPorts;
   readonly #turns = new Map<Actor, Deferred>();
-  readonly #setbacks = new WeakMap<Actor, Setback>();
+  readonly #retries = new WeakMap<Actor, Retry>();
 
   constructor(host: TurnHost, ports: DeferredTurnsPorts) {
     this.#host = host;
@@ -86,7 +86,7 @@ export class DeferredTurns {
     if (deferred === undefined) return;
     const { ports, crashSuspects, turns } = this.#host;
     this.#remove(deferred);
-    this.#setbacks.getOrInsert(actor, { delayMsMax: FIRST_RETRY_MS, mustWait: false });
+    this.#retries.getOrInsert(actor, { delayMsMax: FIRST_RETRY_MS, mustWait: false });
     if (actor.live === deferred.live) ports.executor.drop(actor);
     if (actor.phase === deferred.phase) actor.phase = IDLE;
     crashSuspects.postponed(actor);
@@ -94,26 +94,26 @@ export class DeferredTurns {
   }
 
   /** Called when the log is full. The log can be trimmed only after a snapshot of each actor, which needs its memory without the turn. */
-  makeSpace(): void {
+  dropForFullLog(): void {
     const { state, turns } = this.#host;
     for (const actor of [...this.#turns.keys()]) {
       this.drop(actor);
-      this.#setbacks.get(actor)!.mustWait = true;
+      this.#retries.get(actor)!.mustWait = true;
     }
     for (const actor of state.actors) {
       const lacksMemory = actor.phase.kind === "ready" && actor.live === undefined;
-      if (lacksMemory && actor.hasMemory && this.#setbacks.has(actor)) turns.requestReplay(actor);
+      if (lacksMemory && actor.hasMemory && this.#retries.has(actor)) turns.requestReplay(actor);
     }
   }
 
   /** Returns the end of a delay, once for each turn that a full log has dropped. It is random, so that the same turns don't fill the log again. */
   waitsUntil(actor: Actor): number | undefined {
-    const setback = this.#setbacks.get(actor);
-    if (setback?.mustWait !== true) return undefined;
+    const retry = this.#retries.get(actor);
+    if (retry?.mustWait !== true) return undefined;
     const { clock, ports } = this.#host;
-    const delayMs = ports.random.nextUint32() % setback.delayMsMax;
-    setback.delayMsMax = Math.min(2 * setback.delayMsMax, RETRY_MS_MAX);
-    setback.mustWait = false;
+    const delayMs = ports.random.nextUint32() % retry.delayMsMax;
+    retry.delayMsMax = Math.min(2 * retry.delayMsMax, RETRY_MS_MAX);
+    retry.mustWait = false;
     return clock.servedMs() + delayMs;
   }
 
@@ -209,7 +209,7 @@ export class DeferredTurns {
         return;
       }
       this.#remove(deferred);
-      this.#setbacks.delete(actor);
+      this.#retries.delete(actor);
       actor.phase = IDLE;
       deferred.write(effects);
     };

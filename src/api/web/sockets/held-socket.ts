@@ -44,7 +44,7 @@ const ALL_SOCKETS = `${SOCKET_PREFIX}*`;
 /** Bytes between two extra pings. The periodic ping waits behind all unread data, so a slow reader shows with these that it lives. */
 const PING_BYTES = 32 * 1024;
 const FRAGMENT_BYTES = 256 * 1024;
-/** Bytes of large frames that may wait for a client beyond the default of `sockets.unreadBytesMax`. */
+/** Bytes of large frames that may wait for a client beyond `sockets.unreadBytesMax`, unless the manifest has lowered that. */
 const LARGE_BYTES_MAX = 64 * 1024 * 1024;
 export const LOST: wire.Close = { code: wire.CLOSE_LOST, reason: "" };
 /** Close codes by the errors of the package `ws`. */
@@ -350,7 +350,7 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
     const { unreadBytesMax } = this.#limits;
     const unread = this.#connection?.bufferedAmount ?? this.#earlyBytes;
     const further =
-      unreadBytesMax === SOCKET_LIMITS.unreadBytesMax
+      unreadBytesMax >= SOCKET_LIMITS.unreadBytesMax
         ? Math.min(this.#largeBytes, LARGE_BYTES_MAX)
         : 0;
     if (unread - further <= unreadBytesMax) return;
