@@ -373,8 +373,10 @@ describe("the node", () => {
     expect(now!.process!.rssBytes).toBeGreaterThan(now!.process!.heapBytes);
     expect(now!.process!.cpuSeconds).toBeGreaterThan(0);
     expect(now!.storage).toMatchObject({ engine: "embedded", full: false, bytesMax: 67_108_864 });
-    // Some defaults depend on the machine and the number of partitions.
-    const { limits } = loadConfig({ sets: ["workers.count=1", "partitions.count=4"] });
+    // Some defaults depend on the machine, the number of partitions and the size of the log.
+    const { limits } = loadConfig({
+      sets: ["workers.count=1", "partitions.count=4", "storage.sizeBytesMax=67108864"],
+    });
     expect(now!.limits).toEqual(limits);
   });
 

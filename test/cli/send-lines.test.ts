@@ -26,7 +26,7 @@ let wire: Wire;
 let files = 0;
 
 beforeAll(async () => {
-  server = await startServerProcess();
+  server = await startServerProcess({ sets: ["limits.messageBytesMax=262144"] });
   wire = new Wire(server.endpoint);
   await wire.deployTypeScript(manifest("list"), { "index.ts": AGENT });
 });

@@ -19,19 +19,26 @@ const LOG_BYTES_PER_SENT_BYTE = 4;
 
 /** `logBytes` is the size of the embedded log or of one log stream. */
 export function messageLimits(
-  given: { readonly [Name in keyof MessageLimits | "inflightBytesMax"]?: number | undefined },
+  given: {
+    readonly [Name in keyof MessageLimits | "inflightBytesMax" | "receivingBytesMax"]?:
+      | number
+      | undefined;
+  },
   logBytes: number,
 ): MessageLimits {
   const usual = MESSAGE_LIMITS;
   const fitting = Math.min(usual.sentBytesMax, Math.floor(logBytes / LOG_BYTES_PER_SENT_BYTE));
   const isOff = given.effectsBytesMax !== undefined || fitting <= usual.effectsBytesMax;
   const sentBytesMax = given.sentBytesMax ?? (isOff ? 0 : fitting);
-  const largest = Math.max(
-    SMALL_CONTENT_BYTES,
-    Math.min(usual.messageBytesMax, sentBytesMax, given.inflightBytesMax ?? Infinity),
+  const { inflightBytesMax = Infinity, receivingBytesMax = Infinity } = given;
+  const allowed = Math.min(
+    usual.messageBytesMax,
+    sentBytesMax,
+    inflightBytesMax,
+    receivingBytesMax,
   );
   return {
-    messageBytesMax: given.messageBytesMax ?? largest,
+    messageBytesMax: given.messageBytesMax ?? Math.max(SMALL_CONTENT_BYTES, allowed),
     effectsBytesMax: given.effectsBytesMax ?? usual.effectsBytesMax,
     sentBytesMax,
   };

@@ -11,7 +11,7 @@ let wire: Wire;
 let witness: Witness;
 
 beforeAll(async () => {
-  server = await startServerProcess();
+  server = await startServerProcess({ sets: ["limits.messageBytesMax=262144"] });
   wire = new Wire(server.endpoint);
   const limits = `{mailboxMessagesMax: ${MAILBOX_MESSAGES_MAX}, messageBytesMax: 1000}`;
   await wire.deploy(manifest("small", `{limits: ${limits}}`), fixtureModule("adder"));

@@ -13,7 +13,9 @@ let wire: Wire;
 let witness: Witness;
 
 beforeAll(async () => {
-  server = await startServerProcess({ sets: [`limits.moduleBytesMax=${MODULE_BYTES_MAX}`] });
+  server = await startServerProcess({
+    sets: [`limits.moduleBytesMax=${MODULE_BYTES_MAX}`, "limits.messageBytesMax=262144"],
+  });
   wire = new Wire(server.endpoint);
   witness = await Witness.deploy(wire);
 });
