@@ -462,7 +462,7 @@ test("validates, shows, compares and reloads the configuration", async () => {
   expect((await caxton("config", "validate", file)).stdout).toBe(`${file} is valid.\n`);
   const shown = await caxton("config", "show");
   expect(shown.stdout).toMatch(/^api\.rest\.port +0 +flag$/m);
-  expect(shown.stdout).toMatch(/^limits\.messageBytesMax +33554432 +default$/m);
+  expect(shown.stdout).toMatch(/^limits\.messageBytesMax +16777216 +default$/m);
   const { stdout } = await caxton("config", "diff", file);
   expect(stdout).toMatch(/^limits\.messageBytesMax +16777216 +1000 +reload$/m);
   expect(stdout).toMatch(/^partitions\.count +4 +16 +restart$/m);
