@@ -314,7 +314,7 @@ describe("with an agent", () => {
   test("shows the supervision tree and the node", async () => {
     expect((await caxton("supervisor", "tree")).stdout).toMatch(/^node [^]*probe/);
     expect((await caxton("node", "status", "-o", "wide")).stdout).toMatch(
-      /ready: +yes[^]*PARTITION[^]*messageBytesMax +16777216/,
+      /ready: +yes[^]*PARTITION[^]*messageBytesMax +4194304/,
     );
     expect((await caxton("cluster", "status")).stdout).toMatch(
       /^All 4 partitions work on 1 node\. \S+ runs alone, without a cluster\.\n/,
@@ -462,9 +462,9 @@ test("validates, shows, compares and reloads the configuration", async () => {
   expect((await caxton("config", "validate", file)).stdout).toBe(`${file} is valid.\n`);
   const shown = await caxton("config", "show");
   expect(shown.stdout).toMatch(/^api\.rest\.port +0 +flag$/m);
-  expect(shown.stdout).toMatch(/^limits\.messageBytesMax +16777216 +default$/m);
+  expect(shown.stdout).toMatch(/^limits\.messageBytesMax +4194304 +default$/m);
   const { stdout } = await caxton("config", "diff", file);
-  expect(stdout).toMatch(/^limits\.messageBytesMax +16777216 +1000 +reload$/m);
+  expect(stdout).toMatch(/^limits\.messageBytesMax +4194304 +1000 +reload$/m);
   expect(stdout).toMatch(/^partitions\.count +4 +16 +restart$/m);
   expect(await json("config", "reload")).toEqual({ applied: [], needsRestart: [] });
   expect((await caxton("config", "docs")).stdout).toMatch(/^log\.level +"info" +CAXTON_LOG_LEVEL/m);

@@ -189,7 +189,7 @@ test("a crash keeps the memory, the reply, the dead letter and the open call", a
 }, 120_000);
 
 describe("with a small log", { timeout: 180_000 }, () => {
-  const content = LARGEST.subarray(0, 8 * MIB);
+  const content = LARGEST.subarray(0, 4 * MIB);
   const small = new KitNode(["limits.memoryBytesMax=6442450944"]);
   const askSmall = (key: string, headers: Record<string, string>, id?: string) =>
     small.client.ask(at(key), content, { headers, timeoutMs: 170_000, ...(id && { id }) });
@@ -203,21 +203,23 @@ describe("with a small log", { timeout: 180_000 }, () => {
 
   test("more of them than it holds pass at once", async () => {
     const headers = { do: "spread", to: at("worker-"), count: "2" };
-    const keys = ["a", "b", "c"];
+    const keys = ["a", "b", "c", "d", "e", "f"];
     for (const reply of await Promise.all(keys.map((key) => askSmall(key, headers))))
       expect(reply.json()).toEqual([content, content].map(digestOf));
     for (const key of [...keys, "worker-0"])
-      expect(await seenBy(small.client, at(key))).toHaveLength(key === "worker-0" ? 3 : 1);
+      expect(await seenBy(small.client, at(key))).toHaveLength(
+        key === "worker-0" ? keys.length : 1,
+      );
   });
 
   test("kept replies give way, and their asks are not handled again", async () => {
-    for (let i = 0; i < 8; i++) {
+    for (let i = 0; i < 16; i++) {
       const reply = await askSmall("replier", { do: "echo" }, `echo-${i}`);
       expect(digestOf(reply.bytes)).toBe(digestOf(content));
     }
     await expect(askSmall("replier", { do: "echo" }, "echo-0")).rejects.toMatchObject({
       code: "REPLY_NOT_KEPT",
     });
-    expect(await seenBy(small.client, at("replier"))).toHaveLength(8);
+    expect(await seenBy(small.client, at("replier"))).toHaveLength(16);
   });
 });

@@ -19,7 +19,7 @@ const EVICTION_BYTES = 128;
 /** Minimum time between two reports in an agent's log. More frequent lines would push out the failures that explain the dead letters. */
 const REPORT_EVERY_MS = 1000;
 const EVICTED =
-  "evicted the oldest dead letters, because the partition has more than limits.deadLettersMax or deadLetterBytesMax";
+  "evicted the oldest dead letters, because the partition has more than limits.deadLettersMax, deadLetterBytesMax or largeDeadLetterBytesMax";
 const FORGOTTEN =
   "forgot the ids of the namespace's oldest webhooks before limits.webhookWindowMs had passed: raise limits.clientIdBytesMax";
 

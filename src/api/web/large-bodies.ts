@@ -23,6 +23,7 @@ import { CaxtonError } from "../../base/errors.ts";
 import type { ApiContext } from "../request.ts";
 import { clusterVersionOf } from "../service/granting.ts";
 import type { RouteTarget } from "./find-route.ts";
+import { SMALL_CONTENT_BYTES } from "../../base/config/message-limits.ts";
 import { PAGE_BYTES } from "../../base/quantities/units.ts";
 
 export interface BodyLimit {
@@ -55,6 +56,19 @@ export function partHeaderOf({ kernel }: ApiContext, agent: string): Record<stri
   return bytes < PART_BYTES_DEFAULT ? { [PART_BYTES_HEADER]: String(bytes) } : {};
 }
 
+/**
+ * Returns the size of the largest body that goes to the actor as one message. A whole message needs more of the actor's memory than its parts, and
+ * the author of a route with `bodyBytesMax` may have chosen that memory for parts.
+ */
+function partBytesOf({ kernel }: ApiContext, { agent, route, bodyBytesMax }: RouteTarget): number {
+  const takesParts =
+    route.bodyBytesMax !== undefined && kernel.agents.hasFeature(agent, LARGE_BODIES_FEATURE);
+  const hasLargeContents = kernel.agents.manifestOf(agent)?.limits.sentBytesMax !== undefined;
+  return takesParts && hasLargeContents
+    ? Math.min(bodyBytesMax, SMALL_CONTENT_BYTES)
+    : bodyBytesMax;
+}
+
 export class LargeBodies {
   readonly #api: ApiContext;
   /** Resolves when the last request in an actor's queue is answered, by the actor's address. */
@@ -70,7 +84,7 @@ export class LargeBodies {
     message: AskInput,
     ask: (message: AskInput) => Promise<T>,
   ): Promise<T> {
-    if (message.content.length <= target.bodyBytesMax) return ask(message);
+    if (message.content.length <= partBytesOf(this.#api, target)) return ask(message);
     const { receiver } = message;
     const before = this.#queues.get(receiver);
     const answer = this.#sendLarge(target, message, before, ask);
@@ -143,7 +157,8 @@ class Upload {
 
   /** Resolves with the offset of the next part. */
   async #sendPart(at: number): Promise<number> {
-    const { agent, route, bodyBytesMax: partBytes } = this.#target;
+    const { agent, route } = this.#target;
+    const partBytes = partBytesOf(this.#api, this.#target);
     const { content } = this.#request;
     const part = this.#part(at, content.subarray(at, at + partBytes));
     this.#hasBegun = true;

@@ -161,7 +161,7 @@ const limitsSchema = z
       .optional()
       .meta({
         description: "Size of a message's content.",
-        defaultText: `${MESSAGE_LIMITS.messageBytesMax}, at most limits.sentBytesMax, and limits.inflightBytesMax and limits.receivingBytesMax if they are set; ${SMALL_CONTENT_BYTES} if limits.sentBytesMax is 0`,
+        defaultText: `${MESSAGE_LIMITS.messageBytesMax}, at most half of limits.sentBytesMax, and limits.inflightBytesMax and limits.receivingBytesMax if they are set; ${SMALL_CONTENT_BYTES} if limits.sentBytesMax is 0`,
         ...RELOADABLE,
       }),
     effectsBytesMax: z
@@ -182,7 +182,7 @@ const limitsSchema = z
       .meta({
         description:
           "Size of the contents of all messages and HTTP requests of one turn. With 0, they count as effects instead.",
-        defaultText: `${MESSAGE_LIMITS.sentBytesMax}, at most a quarter of the embedded log or of one log stream; 0 if limits.effectsBytesMax is set`,
+        defaultText: `${MESSAGE_LIMITS.sentBytesMax}, at most 1/8 of the embedded log or of one log stream, and 1/16 of limits.memoryBytesMax; 0 if limits.effectsBytesMax is set`,
       }),
     fuelPerMessageMax: fuelBound(
       String(FUEL_BOUNDS.fuelPerMessageMax),

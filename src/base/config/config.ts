@@ -166,6 +166,7 @@ function compileConfig(
   const cores = Math.min(coresAtStart(), Math.ceil(hard.cores));
   const workers = value.workers.count ?? Math.min(cores, value.partitions.count);
   const { fuelPerMessageMax, interpretedFuelMax = fuelPerMessageMax } = value.limits;
+  const memory = memoryLimits(value.limits, workers, value.partitions.count, hard.bytes);
   const config: Config = {
     ...value,
     node: { id: value.node.id ?? hostNodeId() },
@@ -176,8 +177,8 @@ function compileConfig(
       ...value.limits,
       fuelPerMessageMax: fuelPerMessageMax ?? FUEL_BOUNDS.fuelPerMessageMax,
       interpretedFuelMax: interpretedFuelMax ?? FUEL_BOUNDS.interpretedFuelMax,
-      ...messageLimits(value.limits, logBytesOf(value)),
-      ...memoryLimits(value.limits, workers, value.partitions.count, hard.bytes),
+      ...messageLimits(value.limits, logBytesOf(value), memory.memoryBytesMax),
+      ...memory,
     },
     snapshots: { ...value.snapshots, logBytesMax: value.snapshots.logBytesMax ?? logShare(value) },
     retention: {

@@ -14,8 +14,10 @@ export const SMALL_CONTENT_BYTES = 256 * KIB;
 
 export type MessageLimits = Readonly<typeof MESSAGE_LIMITS>;
 
-/** A log must have space for the contents of a turn as they are sent and as they arrive, besides its other entries. */
-const LOG_BYTES_PER_SENT_BYTE = 4;
+/** The log needs space for a turn's contents as they are sent and as they arrive, and for the turn's own message, besides its other entries. */
+const LOG_BYTES_PER_SENT_BYTE = 8;
+/** The node has up to 13 copies of a turn's contents while it shows the turn's history. */
+const MEMORY_BYTES_PER_SENT_BYTE = 16;
 
 /** `logBytes` is the size of the embedded log or of one log stream. */
 export function messageLimits(
@@ -25,18 +27,20 @@ export function messageLimits(
       | undefined;
   },
   logBytes: number,
+  memoryBytes: number,
 ): MessageLimits {
   const usual = MESSAGE_LIMITS;
-  const fitting = Math.min(usual.sentBytesMax, Math.floor(logBytes / LOG_BYTES_PER_SENT_BYTE));
+  const space = Math.min(
+    logBytes / LOG_BYTES_PER_SENT_BYTE,
+    memoryBytes / MEMORY_BYTES_PER_SENT_BYTE,
+  );
+  const fitting = Math.min(usual.sentBytesMax, Math.floor(space));
   const isOff = given.effectsBytesMax !== undefined || fitting <= usual.effectsBytesMax;
   const sentBytesMax = given.sentBytesMax ?? (isOff ? 0 : fitting);
   const { inflightBytesMax = Infinity, receivingBytesMax = Infinity } = given;
-  const allowed = Math.min(
-    usual.messageBytesMax,
-    sentBytesMax,
-    inflightBytesMax,
-    receivingBytesMax,
-  );
+  // A turn can both pass its message on and reply with it.
+  const half = Math.floor(sentBytesMax / 2);
+  const allowed = Math.min(usual.messageBytesMax, half, inflightBytesMax, receivingBytesMax);
   return {
     messageBytesMax: given.messageBytesMax ?? Math.max(SMALL_CONTENT_BYTES, allowed),
     effectsBytesMax: given.effectsBytesMax ?? usual.effectsBytesMax,

@@ -10,6 +10,7 @@ import type { Subscription } from "@nats-io/transport-node";
 import type { AskResult, SendInput } from "../../actors/contract/index.ts";
 import { checkClusterVersion, supports } from "../../base/cluster-version.ts";
 import { InFlight } from "../../base/collections/in-flight.ts";
+import { SMALL_MESSAGE_BYTES_MAX } from "../../base/config/limit-bounds.ts";
 import { CaxtonError, decodeError, encodeError, ensureError, hasCode } from "../../base/errors.ts";
 import { nodeSubjectsOf, type NodeSubjects } from "../../base/nats/subjects.ts";
 import type { SeededRandom } from "../../base/random.ts";
@@ -49,6 +50,8 @@ const RECEIPT_MS = 5000;
 interface Pending {
   readonly to: string;
   readonly sentAtMs: number;
+  /** True for a large message, and for a receipt. */
+  readonly isCostly: boolean;
   readonly resolve: (answer: unknown) => void;
   readonly reject: (error: CaxtonError) => void;
 }
@@ -139,12 +142,18 @@ export class NatsTransport implements Transport {
     timeoutMs: number,
   ): Promise<NodeRequests[K]["answer"]> {
     const { promise, ...ends } = Promise.withResolvers<NodeRequests[K]["answer"]>();
-    const id = this.pending.add({ to, sentAtMs: this.options.clock.monotonicMs(), ...ends });
+    const bytes =
+      (request as Partial<Addressed<SendInput>> | undefined)?.input?.content.length ?? 0;
+    const isCostly = bytes > SMALL_MESSAGE_BYTES_MAX || kind === "receipt";
+    const id = this.pending.add({
+      to,
+      sentAtMs: this.options.clock.monotonicMs(),
+      isCostly,
+      ...ends,
+    });
     const timeOut = (): void => this.pending.take(id)?.reject(unanswered(to));
     const cancelTimeout = this.options.scheduler.after(timeoutMs, timeOut);
     promise.then(cancelTimeout, cancelTimeout);
-    const bytes =
-      (request as Partial<Addressed<SendInput>> | undefined)?.input?.content.length ?? 0;
     this.sendCall(to, kind, { type: "request", id, kind, request }, bytes);
     return promise;
   }
@@ -155,9 +164,15 @@ export class NatsTransport implements Transport {
     for (const { to, reject } of failed) reject(unanswered(to));
   }
 
-  /** Called several times a second. Fails the requests that may have been sent over a cut link. */
+  /**
+   * Called several times a second. Fails the requests that may have been sent over a cut link. Costly ones fail only once a report shows
+   * that they are lost, because a busy node looks like a cut link, and repeating them would keep it busy.
+   */
   chooseBridges(nowMs: number): void {
-    for (const node of this.links.update(nowMs)) this.failRequests(node);
+    for (const node of this.links.update(nowMs)) {
+      const failed = this.pending.takeAll(({ to, isCostly }) => to === node && !isCostly);
+      for (const { reject } of failed) reject(unanswered(node));
+    }
   }
 
   close(): void {

@@ -8,6 +8,7 @@
  */
 import { uint32At } from "../../../base/bytes.ts";
 import { TURN_OVERHEAD_BYTES } from "../../../storage/frame-codec.ts";
+import { LOG_WARN } from "../../contract/watch.ts";
 import { contentBytesOf, partsOf, sparedBytes } from "../../message/content-parts.ts";
 import { effectOffsets, sentMessageAt } from "../../message/effects.ts";
 import { FLAG_CLIENT } from "../../message/envelope-codes.ts";
@@ -21,6 +22,8 @@ import type { Account } from "./fair-shares.ts";
 import { type ActorBefore, actorBefore, isAsBefore } from "./long-turns.ts";
 import type { TurnHost } from "./turn-host.ts";
 
+const LOG_IS_FULL =
+  "the turn runs again later, because the log has no space for its large contents: raise storage.sizeBytesMax";
 const FIRST_RETRY_MS = 1000;
 const RETRY_MS_MAX = 60_000;
 
@@ -95,8 +98,9 @@ export class DeferredTurns {
 
   /** Called when the log is full. The log can be trimmed only after a snapshot of each actor, which needs its memory without the turn. */
   dropForFullLog(): void {
-    const { state, turns } = this.#host;
+    const { state, turns, ports } = this.#host;
     for (const actor of [...this.#turns.keys()]) {
+      ports.logError(actor.address, LOG_IS_FULL, LOG_WARN);
       this.drop(actor);
       this.#retries.get(actor)!.mustWait = true;
     }

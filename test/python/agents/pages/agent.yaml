@@ -3,7 +3,7 @@ kind: Agent
 metadata:
   name: pages
 spec:
-  limits: { memoryPagesMax: 320, sentBytesMax: 0 }
+  limits: { memoryPagesMax: 320 }
   http:
     - { method: POST, path: /digest, bodyBytesMax: 100000000 }
     - { method: ANY, path: /* }

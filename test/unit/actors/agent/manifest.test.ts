@@ -4,7 +4,7 @@ import { compileManifest } from "../../../../src/actors/agent/manifest.ts";
 import { loadConfig } from "../../../../src/base/config/config.ts";
 import { CaxtonError } from "../../../../src/base/errors.ts";
 
-const { limits } = loadConfig({});
+const { limits } = loadConfig({ sets: ["limits.memoryBytesMax=8589934592"] });
 const HEAD = "apiVersion: caxton/v1\nkind: Agent\n";
 const MINIMAL = `${HEAD}metadata: {name: counter}\n`;
 
