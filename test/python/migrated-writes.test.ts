@@ -143,10 +143,9 @@ test("the fuel of a migration is linear in the rows that have lost a key", () =>
 });
 
 test("a migration needs little fuel and memory for stored numbers", () => {
-  const actor = actorAfter(
-    "rows, p = [], 2.3456789",
-    "rows.extend(i * 7919 % 200003 + 0.5 for i in range(200000))",
-  );
+  // It needs 322 pages. The rest is for changes of the runtime, which shift the heap.
+  const actor = new PythonActor("rows, p = [], 2.3456789", 336);
+  actor.run("rows.extend(i * 7919 % 200003 + 0.5 for i in range(200000))", "0");
   const next = (first: string) => migrating(`rows, p = [], ${first}`, "v['rows']; v['p'] *= 100");
   expect(actor.upgrade(next("2.3456789 * 100")).lost).toEqual([]);
   expect(actor.importFuel).toBeLessThan(2.5e9);
