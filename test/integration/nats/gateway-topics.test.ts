@@ -70,11 +70,19 @@ test("every agent that subscribes gets each message once and in order, others no
   await expect.poll(() => stateOf("sequence", "feed")).toBe(inOrder(50));
 });
 
-test("a message that no frame can hold does not block the later ones", async () => {
+test("a message that no frame can hold arrives whole, and so do the later ones", async () => {
   await node.deploy("sequence", "{subscribe: [feeds.*]}");
+  const sizes: number[] = [];
+  node.kernel.messages.subscribe({
+    filter: {},
+    deliver: ({ message }) => sizes.push(message.content.length) > 0,
+    drained: () => Promise.resolve(),
+    closed: () => undefined,
+  });
   await jetstream(client).publish("caxton.v1.topic.feeds.one", Buffer.alloc(3_000_000));
   await publish("feeds.one", 1, 3);
   await expect.poll(() => stateOf("sequence", "feed")).toBe(inOrder(3));
+  await expect.poll(() => sizes).toEqual([3_000_000, 6, 6, 6]);
 });
 
 test("two agents of one partition both get it", async () => {

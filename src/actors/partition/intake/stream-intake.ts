@@ -12,7 +12,6 @@
 import { Queue } from "../../../base/collections/queue.ts";
 import { ERRORS } from "../../../base/errors.ts";
 import { ACCEPTED_OVERHEAD_BYTES, ACCEPTED_REMEMBERED } from "../../../storage/frame-codec.ts";
-import { contentBytesOf } from "../../message/content-parts.ts";
 import { receiverOf } from "../../message/envelope.ts";
 import { type Refusal, refusalOf, reuseOf } from "./admission.ts";
 import { ExpiredIds } from "./expired-ids.ts";
@@ -272,14 +271,6 @@ export class StreamIntake {
     return true;
   }
 
-  /** A message of the stream is accepted in one entry, never in parts. */
-  private exceedsFrame(envelope: Buffer): Refusal | undefined {
-    const { mail, ports } = this.processor;
-    if (!mail.parts.isLarge(envelope)) return undefined;
-    const reason = `The content has ${contentBytesOf(envelope, 0)} bytes, and through NATS it can have at most limits.effectsBytesMax (${ports.limits.effectsBytesMax}).`;
-    return { code: "MESSAGE_TOO_LARGE", reason };
-  }
-
   private take(message: StreamedMessage): Outcome {
     const { n, chosenId } = message;
     const envelope = message.envelope!;
@@ -288,8 +279,7 @@ export class StreamIntake {
     if (!frames.hasSpace(NOTE_BYTES) || !this.isReceiverKnown(message)) return "no space";
     const { known, reuse, isRepeat } = this.compare(message);
     if (isRepeat || processor.oldWork.isForDeleted(envelope)) return this.pass(n);
-    const refusal =
-      reuse ?? refusalOf(processor, envelope, chosenId) ?? this.exceedsFrame(envelope);
+    const refusal = reuse ?? refusalOf(processor, envelope, chosenId);
     if (refusal !== undefined) return this.refuse(n, refusal);
     if (!frames.hasSpace(spaceFor(message))) return "no space";
     if (processor.ports.isForEphemeral(envelope, 0)) {
