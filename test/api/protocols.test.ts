@@ -68,6 +68,7 @@ beforeAll(async () => {
   await start();
   const wire = new Wire(node.endpoint);
   const http = [{ path: "/file", public: true, bodyBytesMax: 5_000_000 }];
+  // Too little memory for that body, so that the deployment has a warning.
   const spec = JSON.stringify({ tools: [ORDER, SHOUT], http, limits: { memoryPagesMax: 256 } });
   deployed = await wire.deployTypeScript(manifest("shop", spec), { "index.ts": SHOP });
   wire.close();

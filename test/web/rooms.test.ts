@@ -5,6 +5,7 @@ import { json } from "node:stream/consumers";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import type { connect as connectRoom } from "../../sdk/browser/caxton.ts";
 import { type CaxtonClient, connect } from "../../sdk/client-ts/index.ts";
+import { withoutOpeningMark } from "../../src/api/web/sockets/wire.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";
 import { TcpProxy } from "../support/tcp-proxy.ts";
 import { OPERATOR_TOKEN, WITH_OPERATOR } from "../support/teams.ts";
@@ -370,7 +371,7 @@ describe("a lost connection", () => {
     proxy.cut();
     const { at: after } = await Guest.hello(url, {}).greeting();
     await ask("banned", { say: "say secret" });
-    const again = Guest.hello(url, { resume: { secret, after: after.replace("~", "") } });
+    const again = Guest.hello(url, { resume: { secret, after: withoutOpeningMark(after) } });
     await until(() => again.got.length > 0 || again.socket.readyState === again.socket.CLOSED);
     expect(again.got).toEqual([]);
     expect((await again.closed).code).toBe(4410);
@@ -380,7 +381,7 @@ describe("a lost connection", () => {
   test("can't be resumed at a position from before its opening", async () => {
     const url = urlOf("room/rooms/newcomer");
     const member = Guest.hello(url, {});
-    const after = (await member.greeting()).at.replace("~", "");
+    const after = withoutOpeningMark((await member.greeting()).at);
     await ask("newcomer", { say: "say secret" });
     await until(() => member.got.join().includes("say secret"));
     const { secret } = (await Guest.hello(url, {}).greeting()).open;
@@ -400,7 +401,9 @@ describe("a lost connection", () => {
     await speaker.room.send("wait");
     await speaker.room.send("say before");
     const { open, at } = await Guest.hello(url, {}).greeting();
-    const again = Guest.hello(url, { resume: { secret: open.secret, after: at.replace("~", "") } });
+    const again = Guest.hello(url, {
+      resume: { secret: open.secret, after: withoutOpeningMark(at) },
+    });
     await again.greeting();
     await speaker.room.send("say after");
     await until(() => again.got.join().includes("say after"));

@@ -37,7 +37,7 @@ const TRAILER_AT_ID = 4;
 const TRAILER_AT_PARTS = TRAILER_AT_ID + ACTOR_MESSAGE_ID_BYTES;
 const LISTED_PART_BYTES = 12;
 
-/** The place of a part's envelope in a log. */
+/** Position and length of a part's envelope in a log. */
 export interface LoggedPart {
   readonly position: number;
   readonly length: number;

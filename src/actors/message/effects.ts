@@ -119,7 +119,7 @@ export class EffectRing {
     if (this.hasGrown) this.use(this.preallocated);
   }
 
-  /** Adds effects that another ring has given up with `take`. */
+  /** Adds effects that `take` has returned from another ring. */
   append(effects: Buffer): void {
     const end = this.cursor + effects.length;
     if (end > this.bytes.length && this.cursor + effects.byteOffset === 0) this.use(effects.buffer);

@@ -1,5 +1,5 @@
 /**
- * Sends a body that is larger than a message to its actor, ahead of the request (see src/actors/message/large-bodies.ts).
+ * Sends a large body to its actor in parts, ahead of the request (see src/actors/message/large-bodies.ts).
  *
  * Owns a queue of such requests for each actor.
  * 1. An actor gets one large body at a time from this node, because the bodies share its memory.

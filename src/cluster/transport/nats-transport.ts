@@ -50,7 +50,7 @@ const RECEIPT_MS = 5000;
 interface Pending {
   readonly to: string;
   readonly sentAtMs: number;
-  /** True for a large message, and for a receipt. */
+  /** True for a large message and for a receipt. The size of an answer is not known in advance, so it does not count. */
   readonly isCostly: boolean;
   readonly resolve: (answer: unknown) => void;
   readonly reject: (error: CaxtonError) => void;
@@ -160,8 +160,11 @@ export class NatsTransport implements Transport {
 
   /** Fails the requests to a node, or to all nodes. */
   failRequests(node?: string): void {
-    const failed = this.pending.takeAll(({ to }) => node === undefined || to === node);
-    for (const { to, reject } of failed) reject(unanswered(to));
+    this.fail(({ to }) => node === undefined || to === node);
+  }
+
+  private fail(isLost: (request: Pending) => boolean): void {
+    for (const { to, reject } of this.pending.takeAll(isLost)) reject(unanswered(to));
   }
 
   /**
@@ -169,10 +172,8 @@ export class NatsTransport implements Transport {
    * that they are lost, because a busy node looks like a cut link, and repeating them would keep it busy.
    */
   chooseBridges(nowMs: number): void {
-    for (const node of this.links.update(nowMs)) {
-      const failed = this.pending.takeAll(({ to, isCostly }) => to === node && !isCostly);
-      for (const { reject } of failed) reject(unanswered(node));
-    }
+    for (const node of this.links.update(nowMs))
+      this.fail(({ to, isCostly }) => to === node && !isCostly);
   }
 
   close(): void {

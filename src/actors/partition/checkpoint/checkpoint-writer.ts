@@ -59,7 +59,7 @@ export interface WrittenCheckpoint {
 /** The partition that can read a checkpoint. */
 type Target = Pick<PartitionState, "id" | "partitions">;
 
-/** How long a large reply delays the trimming. A full log waits for its first delivery, and an erasure also for the usual retries. */
+/** Age up to which a large reply is kept although the log must be trimmed. It allows for the first delivery, and before an erasure also for retries. */
 const REPLY_MS_MAX = { "full-log": 3000, erasure: 120_000 };
 
 class CheckpointWriter {

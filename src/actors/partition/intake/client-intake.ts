@@ -119,7 +119,7 @@ export class ClientIntake {
     else waker.whenKnown(receiverOf(request.envelope), () => this.decideAwake(request));
   }
 
-  /** Answers the request at once if it is a repeat or must be refused. Otherwise, accepts its message. `before` has refused an earlier one. */
+  /** Answers the request at once if it is a repeat or must be refused. Otherwise, accepts its message. `before` is the refusal of an earlier message, if any. */
   private decideAwake(request: Request, before?: Refusal): void {
     const { message, envelope, requestId } = request;
     const behind = this.behindLarge.size > 0 && this.behindLarge.get(receiverOf(envelope));

@@ -30,7 +30,7 @@ const FRAME_SHARE_BYTES = 2 * PART_BYTES;
 /** Bytes of parts that another partition has not acknowledged. Messages of other actors to that partition wait behind them. */
 const WINDOW_BYTES = 6 * PART_BYTES;
 
-/** Only a few uploads above this size are in progress for one destination, because their receivers and checkpoints have each unfinished content. */
+/** An upload above this size begins only while few others write to its first destination, because their receivers and checkpoints have each unfinished content. */
 const SHORT_UPLOAD_BYTES_MAX = 32 * PART_BYTES;
 const LONG_UPLOADS_MAX = 2;
 
@@ -109,7 +109,7 @@ export class PartWriter {
   /** Called in each round of the worker's loop. A commit or an acknowledgement starts the next round. */
   step(): void {
     const uploads = this.#uploads;
-    if (this.#mayAdmit) this.#admit();
+    if (this.#mayAdmit && this.#queued.length > 0) this.#admit();
     for (let waiting = 0; waiting < uploads.length && !this.#waitsForSpace;) {
       const upload = uploads.shift()!;
       if (!upload.isWanted()) {

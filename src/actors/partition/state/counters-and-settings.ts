@@ -36,7 +36,7 @@ export class LocalSettings {
   limitsNewActors = false;
   /** Set by the owner while the newest checkpoint is at the size limit `snapshots.checkpointBytesMax`. */
   checkpointRefusal: QuotaRefusal | undefined = undefined;
-  /** Why the log should be trimmed beyond the parts of large contents, if at all. Set by the owner before each checkpoint. */
+  /** The reason to trim parts of large contents early, if there is one. Set by the owner before each checkpoint. */
   trimsFor: "full-log" | "erasure" | undefined = undefined;
   /** Set by the owner while its node is short of storage or memory. */
   growthRefusals: GrowthRefusals = {};

@@ -16,7 +16,7 @@ import type { EndedLongTurn, LongTurn, SendCounter, TurnBatch } from "./turn-bat
 import type { TurnHost } from "./turn-host.ts";
 import type { AgentFlags } from "../state/flags/agent-flags.ts";
 
-/** What the result of a turn depends on, if it is applied later. */
+/** An actor's state when its turn ran. A result that is applied later is valid only if this state has not changed. */
 export interface ActorBefore extends Pick<LongTurn, "actor" | "message" | "revision"> {
   /** The actor's phase until then. */
   readonly phase: ActorPhase;
