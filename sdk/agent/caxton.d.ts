@@ -56,6 +56,8 @@ declare module "caxton" {
   export interface AskOptions extends MessageOptions, WaitOptions {
     /** Maximum time to wait for the reply. Default: 30,000. With 0 or less, the ask fails at once. */
     readonly timeoutMs?: number | undefined;
+    /** Cancels the receiver's work too if the ask ends without a reply: by its signal or timeout, or because this handler fails or its actor is deleted. */
+    readonly cancel?: boolean | undefined;
   }
 
   /** Error of an ask without a reply: the other actor failed or does not exist, or the timeout has passed. */
@@ -162,6 +164,13 @@ declare module "caxton" {
     readonly user: string | undefined;
     /** Secret id of this request's response, for `resume`. Undefined if the message is no request of a route. */
     readonly streamId: string | undefined;
+    /**
+     * Aborts when the handler's message is cancelled. The handler's asks, sleeps, events and HTTP calls reject then without it, with an
+     * AskError whose code is MESSAGE_CANCELLED. See docs/agents/cancellation.md.
+     */
+    readonly signal: AbortSignal;
+    /** Runs code whose waits a cancellation leaves alone, like those in your `catch` and `finally` blocks. Returns its result. */
+    shield<T>(code: () => T): T;
     /**
      * Returns a Response that repeats an earlier streamed response of this actor from its beginning, and follows it to its
      * end. The caller gets the status 204 if the log does not have that response.

@@ -3,6 +3,7 @@
 import builtins
 from array import array
 from collections.abc import AsyncGenerator, Awaitable, Iterable, Mapping, Sequence
+from contextlib import AbstractContextManager
 from logging import Logger
 from typing import Any, Literal, NamedTuple
 
@@ -158,6 +159,7 @@ class Context:
         content: Content,
         *,
         timeout: float | None = 30,
+        cancel: bool = False,
         performative: str | None = None,
         content_type: str | None = None,
         conversation_id: str | None = None,
@@ -179,6 +181,9 @@ class Context:
         timeout: float | None = None,
         stream: bool = False,
     ) -> Response: ...
+    @property
+    def cancelled(self) -> bool: ...
+    def shield(self) -> AbstractContextManager[None]: ...
     async def sleep(self, seconds: float) -> None: ...
     def reply(
         self,

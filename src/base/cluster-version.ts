@@ -9,7 +9,7 @@ import { CaxtonError } from "./errors.ts";
 /** The formats of releases that had no cluster version. */
 export const FIRST_CLUSTER_VERSION = 1;
 /** The newest cluster version that this release supports. */
-export const CLUSTER_VERSION = 10;
+export const CLUSTER_VERSION = 11;
 
 /** The cluster version from which all nodes know each feature. Earlier nodes would ignore, misread or refuse it. */
 export const SINCE = {
@@ -100,6 +100,9 @@ export const SINCE = {
 
   /** Checkpoint 13. Contents that exceed a frame are logged and relayed in parts. */
   largeContents: 10,
+
+  /** Checkpoint 14. Messages can be cancelled, and asks have their receivers. */
+  cancellation: 11,
 } as const;
 
 export type ClusterFeature = keyof typeof SINCE;

@@ -16,6 +16,7 @@
  * May use backup, history, compile, actors and storage.
  */
 export { ActorAdmin } from "./actors/actor-admin.ts";
+export { cancelMessage } from "./actors/cancel-message.ts";
 export { DeadLetterAdmin } from "./actors/dead-letter-admin.ts";
 export { RevertAdmin } from "./actors/revert-admin.ts";
 export { AgentAdmin } from "./agents/agent-admin.ts";

@@ -10,6 +10,7 @@ import {
   type AgentLog,
   AgentReconciler,
   BlobSweep,
+  cancelMessage,
   DeadLetterAdmin,
   Deployer,
   Erasure,
@@ -280,6 +281,7 @@ export function createKernel(
     }),
     erasure,
     messages: {
+      cancel: (input) => cancelMessage(partitions, clusterVersion(), input),
       send: (input) => cluster.calls.send(input),
       ask: (input) => cluster.calls.ask(input),
       openIngress: (listener) => runtime.streams.open(listener),

@@ -1,3 +1,5 @@
+export const CANCELLED_CODE = "MESSAGE_CANCELLED";
+
 export class AskError extends Error {
   readonly code: string;
   /**
@@ -18,5 +20,13 @@ export class AskError extends Error {
     // Not enumerable, so that it stays out of what programs print and store.
     if (facts !== undefined)
       Object.defineProperty(this, "facts", { value: facts, configurable: true });
+  }
+}
+
+/** The reason of `ctx.signal`, with which the waits of a cancelled handler reject. Packages recognise its name, and don't retry. */
+export class Cancellation extends AskError {
+  constructor(reason: string) {
+    super(CANCELLED_CODE, reason);
+    this.name = "AbortError";
   }
 }

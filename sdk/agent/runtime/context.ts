@@ -12,8 +12,9 @@ import type {
   WaitOptions,
 } from "caxton";
 import { plainAddress } from "./address.ts";
+import { controllerOf, enterShield, isShielded, leaveShield, refusalFor } from "./cancellation.ts";
 import { bytesOf, draftOf } from "./draft.ts";
-import { INFORM, REQUEST } from "../../../src/actors/message/envelope-codes.ts";
+import { CANCEL_HEADER, INFORM, REQUEST } from "../../../src/actors/message/envelope-codes.ts";
 import { SOCKET_KEY_PREFIX } from "../../../src/actors/message/socket-headers.ts";
 import {
   ask,
@@ -23,6 +24,7 @@ import {
   requireAlive,
   requireUnanswered,
   respond,
+  SHIELDED,
   write,
 } from "./handlers.ts";
 import type { Handler } from "./handlers.ts";
@@ -89,6 +91,17 @@ export function stateKeys(prefix: string): string[] {
   return keys;
 }
 
+/** Adds the headers by which the node knows how an ask takes part in cancellations. */
+function withCancelHeaders(options: AskOptions | undefined): AskOptions | undefined {
+  if (options?.cancel !== true && !isShielded()) return options;
+  const headers = {
+    ...options?.headers,
+    ...(isShielded() && SHIELDED.headers),
+    ...(options?.cancel === true && { [CANCEL_HEADER]: "yes" }),
+  };
+  return { ...options, headers };
+}
+
 export class HandlerContext implements Context {
   readonly log: Log = log;
   /** Defined by web/sockets.ts, in programs that name it. */
@@ -127,6 +140,10 @@ export class HandlerContext implements Context {
     return nodeHeader(this.handler.message, "http-user");
   }
 
+  get signal(): AbortSignal {
+    return controllerOf(this.handler).signal;
+  }
+
   get streamId(): string | undefined {
     const { message } = this.handler;
     return nodeHeader(message, "http-stream-ms") === undefined ? undefined : message!.replyWith;
@@ -155,14 +172,19 @@ export class HandlerContext implements Context {
     wellFormed(to, "the receiver");
     const signal = options?.signal;
     if (signal?.aborted === true) return Promise.reject(signal.reason as Error);
-    return ask(this.handler, to, draftOf(content, REQUEST, options), timeoutMs || 0, signal).reply;
+    const refusal = refusalFor(this.handler);
+    if (refusal !== undefined) return Promise.reject(refusal);
+    const draft = draftOf(content, REQUEST, withCancelHeaders(options));
+    return ask(this.handler, to, draft, timeoutMs || 0, signal).reply;
   }
 
   event(name: string, options: WaitOptions & { readonly timeoutMs: number }): OutsideEvent {
     // A timeout that is not a number counts as 0, as in setTimeout.
     const timeoutMs = options.timeoutMs || 0;
     requireAlive(this.handler);
-    const draft = draftOf("", REQUEST);
+    const refusal = refusalFor(this.handler);
+    if (refusal !== undefined) throw refusal;
+    const draft = draftOf("", REQUEST, withCancelHeaders(undefined));
     const to = `caxton/event/${name}`;
     const { number, reply } = ask(this.handler, to, draft, timeoutMs, options.signal);
     return { path: host.eventPath(number), message: EventPromise.of(this.handler, number, reply) };
@@ -171,6 +193,15 @@ export class HandlerContext implements Context {
   sleep(ms: number, options?: WaitOptions): Promise<void> {
     requireAlive(this.handler);
     return sleep(this.handler, delayOf(ms), options?.signal);
+  }
+
+  shield<T>(code: () => T): T {
+    const shield = enterShield();
+    try {
+      return code();
+    } finally {
+      leaveShield(shield, undefined);
+    }
   }
 
   write(content: Content): void {

@@ -8,18 +8,21 @@
  * 3. Effects of global functions belong to the handler whose chain of promises has led to the call, while it is open.
  */
 import type { Message, SetTimer } from "caxton";
-import { AskError } from "./ask-error.ts";
+import { AskError, CANCELLED_CODE, Cancellation } from "./ask-error.ts";
 import { draftOf } from "./draft.ts";
 import type { Draft } from "./draft.ts";
 import {
   FLAG_FAILURE,
   INFORM,
+  NOTICE_CORRELATION,
   REQUEST,
+  SHIELD_HEADER,
   SLEEP_TIMER_ID_MIN,
   WANTED_TIMERS_CONFIG,
 } from "../../../src/actors/message/envelope-codes.ts";
 import { CALL_URL, FAILURE_HEADER } from "../../../src/actors/message/http-parts.ts";
 import { host } from "./host.ts";
+import { wrapsCode } from "./interrupted.ts";
 import { log } from "./log.ts";
 import type { IncomingMessage } from "./message.ts";
 import { web } from "./requests.ts";
@@ -43,7 +46,7 @@ type Outcome =
 
 const PENDING: Outcome = { kind: "pending" };
 const ENDED: Outcome = { kind: "ended", hasFailed: false };
-const CANCELLED: Outcome = { kind: "ended", hasFailed: true };
+const FAILED: Outcome = { kind: "ended", hasFailed: true };
 
 export interface Handler {
   /**
@@ -58,6 +61,17 @@ export interface Handler {
   /** Set if the reply is a Response. The handler stays open until its body is sent. */
   sending?: Promise<void> | undefined;
   atEnd?: Set<() => void> | undefined;
+  /** Set when the handler's message is cancelled. */
+  cancellation?: { readonly error: Cancellation; readonly atMs: number } | undefined;
+  /** Functions that run when that happens. */
+  onCancel?: Set<(error: Cancellation) => void> | undefined;
+}
+
+/** Stands for a handler in code whose waits its cancellation leaves alone (see cancellation.ts). */
+export interface Shield {
+  readonly shielded: Handler;
+  /** The owner of the code around it. */
+  readonly outer: Handler | Shield | undefined;
 }
 
 /** Error with which the pending asks and sleeps of a failed handler reject. */
@@ -97,7 +111,14 @@ let acting: Handler;
 let settled: Handler[] = [];
 
 /** The handler for which the running code works. owners.ts keeps it up to date, in programs that need it. */
-export const chain: { owner: Handler | undefined } = { owner: undefined };
+export const chain: { owner: Handler | Shield | undefined } = { owner: undefined };
+
+/** Returns the handler whose chain of promises has led to the running code, also if it has ended. */
+export function chainHandler(): Handler {
+  const { owner = own } = chain;
+  return "shielded" in owner ? owner.shielded : owner;
+}
+
 /** Functions that run once before the next timer is set, at the latest at the end of the turn. */
 export const beforeTimers = new Set<() => void>();
 
@@ -170,9 +191,19 @@ export function respond(handler: Handler, value: unknown): boolean {
 
 function settle(handler: Handler, outcome: Outcome): void {
   if (handler.outcome.kind !== "pending") return;
-  handler.outcome = outcome;
+  const hasStopped = outcome.kind === "failed" && handler.cancellation !== undefined;
+  handler.outcome = hasStopped ? stopped(handler, outcome.error) : outcome;
   if (handler !== own) settled.push(handler);
 }
+
+/** Ends a cancelled handler that has thrown without failing the turn, which would undo its compensation. The host answers its sender. */
+function stopped(handler: Handler, error: unknown): Outcome {
+  if (!isCancellation(error)) log.error("a cancelled handler failed:", error);
+  handler.replied = true;
+  return { kind: "returned", value: undefined };
+}
+
+const isCancellation = (error: unknown): boolean => wrapsCode(error, CANCELLED_CODE);
 
 /** Continues the open handler to which the host assigned this turn, or work that remains from an ended handler. */
 function goOn(): void {
@@ -188,7 +219,7 @@ function actFor(handler: Handler): void {
   if (next === acting) return;
   if (host.actFor(next === own ? host.ownHandler() : next.number) === 0) {
     // The host has ended the handler, but the message that reports this was abandoned.
-    cancel(handler);
+    fail(handler);
     throw new HandlerEnded();
   }
   acting = next;
@@ -205,7 +236,7 @@ export function isInTurn(): boolean {
  */
 export function running(): Handler {
   if (!isInTurn()) throw new Error("this is only possible while a message is handled");
-  const { owner = own } = chain;
+  const owner = chainHandler();
   const handler = owner.outcome.kind === "ended" ? own : owner;
   requireAlive(handler);
   return handler;
@@ -287,22 +318,38 @@ export function endAsk(handler: Handler, number: number): void {
   if (asks.delete(number)) tellNode(handler, `DELETE ${CALL_URL}/${number}`);
 }
 
+/** Options of an ask that goes on when its handler is cancelled. */
+export const SHIELDED = { headers: { [SHIELD_HEADER]: "yes" } };
+
 /** Sends a request that the node answers itself (see src/actors/message/http-parts.ts), and ignores the answer. */
 export function tellNode(handler: Handler, line: string): void {
-  const draft = draftOf(`${line} HTTP/1.1\r\n\r\n`, REQUEST);
+  const draft = draftOf(`${line} HTTP/1.1\r\n\r\n`, REQUEST, SHIELDED);
   ask(handler, "caxton/http/node", draft, Infinity).reply.catch(() => undefined);
 }
 
 export function answered(message: IncomingMessage): void {
   goOn();
-  const waiting = asks.get(message.correlation);
+  const { correlation } = message;
+  if (correlation === NOTICE_CORRELATION) noticed(new Cancellation(message.text));
+  const waiting = asks.get(correlation);
   if (waiting === undefined) return;
-  asks.delete(message.correlation);
+  asks.delete(correlation);
   if ((message.flags & FLAG_FAILURE) === 0) waiting.resolve(message);
   else {
     const { errorCode = "AGENT_FAILED", text } = message;
-    waiting.reject(new AskError(errorCode, text, message.header(FAILURE_HEADER)));
+    const cancellation = errorCode === CANCELLED_CODE ? waiting.handler.cancellation : undefined;
+    waiting.reject(
+      cancellation?.error ?? new AskError(errorCode, text, message.header(FAILURE_HEADER)),
+    );
   }
+}
+
+/** Called when the message of the turn's handler is cancelled. The host fails the handler's asks. */
+function noticed(error: Cancellation): void {
+  if (own.outcome.kind !== "pending") return;
+  own.cancellation = { error, atMs: host.now() };
+  for (const callback of own.onCancel ?? []) callback(error);
+  own.onCancel = undefined;
 }
 
 /** Converts a delay to a number, because programs in JavaScript may pass a string. Other values count as 0. */
@@ -399,17 +446,17 @@ export function fired(id: number): void {
  * Called when the host has ended one handler or all handlers. Rejects their pending asks and sleeps, so that other
  * handlers that await the same promises continue.
  */
-export function cancelled(number: number): void {
+export function endedByHost(number: number): void {
   enter(newHandler(undefined, ENDED));
   for (const handler of [...open.values()]) {
     if (number !== ALL_HANDLERS && number !== handler.number) continue;
     open.delete(handler.number);
-    cancel(handler);
+    fail(handler);
   }
 }
 
-function cancel(handler: Handler): void {
-  handler.outcome = CANCELLED;
+function fail(handler: Handler): void {
+  handler.outcome = FAILED;
   const waiting: (Ask | Timer)[] = [];
   for (const map of [asks, timers] as Map<number, Ask | Timer>[]) {
     for (const [number, one] of map) {
@@ -472,11 +519,11 @@ function finishOther(handler: Handler): void {
   }
   // When the handler ends, the host assigns the next effects to the turn's own handler again.
   if (acting === handler) acting = own;
-  if (handler.outcome === CANCELLED) return;
+  if (handler.outcome === FAILED) return;
   if (outcome.kind === "failed") {
     log.error("a handler failed:", outcome.error);
     host.endHandler(handler.number, reasonOf(outcome.error));
-    cancel(handler);
+    fail(handler);
   } else {
     host.endHandler(handler.number);
     handler.outcome = ENDED;
@@ -492,7 +539,7 @@ const unhandled = new Map<unknown, { readonly reason: unknown; readonly by: read
  */
 export function rejected(promise: unknown, ...reason: unknown[]): void {
   if (reason.length === 0) unhandled.delete(promise);
-  else if (!(reason[0] instanceof HandlerEnded)) {
+  else if (!(reason[0] instanceof HandlerEnded || reason[0] instanceof Cancellation)) {
     unhandled.set(promise, { reason: reason[0], by: [own, ...open.values()] });
   }
 }

@@ -11,10 +11,15 @@ interface Wrapper {
 }
 
 export function isInterrupted(error: unknown): boolean {
+  return wrapsCode(error, CODE);
+}
+
+/** Whether the error, or one that has led to it, has this code. */
+export function wrapsCode(error: unknown, code: string): boolean {
   const found = new Set([error]);
   for (const one of found) {
     if (typeof one !== "object" || one === null) continue;
-    if (Reflect.getOwnPropertyDescriptor(one, "code")?.value === CODE) return true;
+    if (Reflect.getOwnPropertyDescriptor(one, "code")?.value === code) return true;
     if (found.size > ERRORS_MAX) continue;
     const { cause, error: inner, lastError, errors } = one as Wrapper;
     // After several attempts, only the last one says why the call has failed.

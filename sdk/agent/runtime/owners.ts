@@ -7,6 +7,7 @@
 import { chain } from "./handlers.ts";
 
 export { chain };
+export { enterShield, leaveShield, resumeShield } from "./cancellation.ts";
 
 type Callback = (value: unknown) => unknown;
 type Then = (this: unknown, done?: unknown, failed?: unknown) => unknown;

@@ -19,7 +19,7 @@ import "./globals.ts";
 import {
   answered,
   begin,
-  cancelled,
+  endedByHost,
   finish,
   fired,
   type Handler,
@@ -82,7 +82,7 @@ export function serve(agent: AgentModule): void {
   };
   const deliver = (bytes: Uint8Array): void => {
     const message = new IncomingMessage(bytes);
-    if ((message.flags & FLAG_CANCEL) !== 0) cancelled(message.correlation);
+    if ((message.flags & FLAG_CANCEL) !== 0) endedByHost(message.correlation);
     else if ((message.flags & FLAG_TIMER) !== 0) fired(message.correlation);
     else if ((message.flags & (FLAG_REPLY | FLAG_FAILURE)) !== 0) answered(message);
     else begin(message, withBody(message, handle));

@@ -22,6 +22,66 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type CancelOutcome int32
+
+const (
+	CancelOutcome_CANCEL_OUTCOME_UNSPECIFIED CancelOutcome = 0
+	// The message was waiting. It is removed, and has had no effect.
+	CancelOutcome_CANCEL_OUTCOME_REMOVED CancelOutcome = 1
+	// The message has an open handler, which is told to stop.
+	CancelOutcome_CANCEL_OUTCOME_STOPPING CancelOutcome = 2
+	// The caller's own message has already been handled, has failed or was cancelled.
+	CancelOutcome_CANCEL_OUTCOME_FINISHED CancelOutcome = 3
+	// The receiver has no such message. It has not arrived yet, or it has ended and its id is not remembered. If the caller's own
+	// message arrives within `limits.dedupWindowMs`, it is refused with MESSAGE_CANCELLED.
+	CancelOutcome_CANCEL_OUTCOME_NOT_FOUND CancelOutcome = 4
+)
+
+// Enum value maps for CancelOutcome.
+var (
+	CancelOutcome_name = map[int32]string{
+		0: "CANCEL_OUTCOME_UNSPECIFIED",
+		1: "CANCEL_OUTCOME_REMOVED",
+		2: "CANCEL_OUTCOME_STOPPING",
+		3: "CANCEL_OUTCOME_FINISHED",
+		4: "CANCEL_OUTCOME_NOT_FOUND",
+	}
+	CancelOutcome_value = map[string]int32{
+		"CANCEL_OUTCOME_UNSPECIFIED": 0,
+		"CANCEL_OUTCOME_REMOVED":     1,
+		"CANCEL_OUTCOME_STOPPING":    2,
+		"CANCEL_OUTCOME_FINISHED":    3,
+		"CANCEL_OUTCOME_NOT_FOUND":   4,
+	}
+)
+
+func (x CancelOutcome) Enum() *CancelOutcome {
+	p := new(CancelOutcome)
+	*p = x
+	return p
+}
+
+func (x CancelOutcome) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (CancelOutcome) Descriptor() protoreflect.EnumDescriptor {
+	return file_caxton_v1_message_proto_enumTypes[0].Descriptor()
+}
+
+func (CancelOutcome) Type() protoreflect.EnumType {
+	return &file_caxton_v1_message_proto_enumTypes[0]
+}
+
+func (x CancelOutcome) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use CancelOutcome.Descriptor instead.
+func (CancelOutcome) EnumDescriptor() ([]byte, []int) {
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{0}
+}
+
 type TraceEventKind int32
 
 const (
@@ -64,11 +124,11 @@ func (x TraceEventKind) String() string {
 }
 
 func (TraceEventKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_caxton_v1_message_proto_enumTypes[0].Descriptor()
+	return file_caxton_v1_message_proto_enumTypes[1].Descriptor()
 }
 
 func (TraceEventKind) Type() protoreflect.EnumType {
-	return &file_caxton_v1_message_proto_enumTypes[0]
+	return &file_caxton_v1_message_proto_enumTypes[1]
 }
 
 func (x TraceEventKind) Number() protoreflect.EnumNumber {
@@ -77,7 +137,7 @@ func (x TraceEventKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TraceEventKind.Descriptor instead.
 func (TraceEventKind) EnumDescriptor() ([]byte, []int) {
-	return file_caxton_v1_message_proto_rawDescGZIP(), []int{0}
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{1}
 }
 
 type TraceEffectKind int32
@@ -135,11 +195,11 @@ func (x TraceEffectKind) String() string {
 }
 
 func (TraceEffectKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_caxton_v1_message_proto_enumTypes[1].Descriptor()
+	return file_caxton_v1_message_proto_enumTypes[2].Descriptor()
 }
 
 func (TraceEffectKind) Type() protoreflect.EnumType {
-	return &file_caxton_v1_message_proto_enumTypes[1]
+	return &file_caxton_v1_message_proto_enumTypes[2]
 }
 
 func (x TraceEffectKind) Number() protoreflect.EnumNumber {
@@ -148,7 +208,7 @@ func (x TraceEffectKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TraceEffectKind.Descriptor instead.
 func (TraceEffectKind) EnumDescriptor() ([]byte, []int) {
-	return file_caxton_v1_message_proto_rawDescGZIP(), []int{1}
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{2}
 }
 
 // A message with the fields of a FIPA ACL envelope. An empty field is absent.
@@ -955,6 +1015,122 @@ func (x *CallFailure) GetError() *ErrorDetail {
 	return nil
 }
 
+type CancelMessageRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Address namespace/agent/key; namespace/agent means the key "default".
+	Receiver string `protobuf:"bytes,1,opt,name=receiver,proto3" json:"receiver,omitempty"`
+	Id       string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	// As in OutgoingMessage. The caller's own message with this client name and id is cancelled, also if it arrives later.
+	Client string `protobuf:"bytes,3,opt,name=client,proto3" json:"client,omitempty"`
+	// Cancels the message of another sender instead: the name of a client, the address of an actor, or "*" for the only sender
+	// that has used this id. Needs the permission agents.operate.
+	Sender        string `protobuf:"bytes,4,opt,name=sender,proto3" json:"sender,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CancelMessageRequest) Reset() {
+	*x = CancelMessageRequest{}
+	mi := &file_caxton_v1_message_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CancelMessageRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CancelMessageRequest) ProtoMessage() {}
+
+func (x *CancelMessageRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_message_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CancelMessageRequest.ProtoReflect.Descriptor instead.
+func (*CancelMessageRequest) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *CancelMessageRequest) GetReceiver() string {
+	if x != nil {
+		return x.Receiver
+	}
+	return ""
+}
+
+func (x *CancelMessageRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *CancelMessageRequest) GetClient() string {
+	if x != nil {
+		return x.Client
+	}
+	return ""
+}
+
+func (x *CancelMessageRequest) GetSender() string {
+	if x != nil {
+		return x.Sender
+	}
+	return ""
+}
+
+type CancelMessageResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Outcome       CancelOutcome          `protobuf:"varint,1,opt,name=outcome,proto3,enum=caxton.v1.CancelOutcome" json:"outcome,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CancelMessageResponse) Reset() {
+	*x = CancelMessageResponse{}
+	mi := &file_caxton_v1_message_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CancelMessageResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CancelMessageResponse) ProtoMessage() {}
+
+func (x *CancelMessageResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_caxton_v1_message_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CancelMessageResponse.ProtoReflect.Descriptor instead.
+func (*CancelMessageResponse) Descriptor() ([]byte, []int) {
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *CancelMessageResponse) GetOutcome() CancelOutcome {
+	if x != nil {
+		return x.Outcome
+	}
+	return CancelOutcome_CANCEL_OUTCOME_UNSPECIFIED
+}
+
 type BatchMessagesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// At most 1,000.
@@ -965,7 +1141,7 @@ type BatchMessagesRequest struct {
 
 func (x *BatchMessagesRequest) Reset() {
 	*x = BatchMessagesRequest{}
-	mi := &file_caxton_v1_message_proto_msgTypes[9]
+	mi := &file_caxton_v1_message_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -977,7 +1153,7 @@ func (x *BatchMessagesRequest) String() string {
 func (*BatchMessagesRequest) ProtoMessage() {}
 
 func (x *BatchMessagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_message_proto_msgTypes[9]
+	mi := &file_caxton_v1_message_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -990,7 +1166,7 @@ func (x *BatchMessagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchMessagesRequest.ProtoReflect.Descriptor instead.
 func (*BatchMessagesRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_message_proto_rawDescGZIP(), []int{9}
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *BatchMessagesRequest) GetCalls() []*MessageCall {
@@ -1010,7 +1186,7 @@ type BatchMessagesResponse struct {
 
 func (x *BatchMessagesResponse) Reset() {
 	*x = BatchMessagesResponse{}
-	mi := &file_caxton_v1_message_proto_msgTypes[10]
+	mi := &file_caxton_v1_message_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1022,7 +1198,7 @@ func (x *BatchMessagesResponse) String() string {
 func (*BatchMessagesResponse) ProtoMessage() {}
 
 func (x *BatchMessagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_message_proto_msgTypes[10]
+	mi := &file_caxton_v1_message_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1035,7 +1211,7 @@ func (x *BatchMessagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchMessagesResponse.ProtoReflect.Descriptor instead.
 func (*BatchMessagesResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_message_proto_rawDescGZIP(), []int{10}
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *BatchMessagesResponse) GetAnswers() []*MessageAnswer {
@@ -1054,7 +1230,7 @@ type ExchangeMessagesRequest struct {
 
 func (x *ExchangeMessagesRequest) Reset() {
 	*x = ExchangeMessagesRequest{}
-	mi := &file_caxton_v1_message_proto_msgTypes[11]
+	mi := &file_caxton_v1_message_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1066,7 +1242,7 @@ func (x *ExchangeMessagesRequest) String() string {
 func (*ExchangeMessagesRequest) ProtoMessage() {}
 
 func (x *ExchangeMessagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_message_proto_msgTypes[11]
+	mi := &file_caxton_v1_message_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1079,7 +1255,7 @@ func (x *ExchangeMessagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeMessagesRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeMessagesRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_message_proto_rawDescGZIP(), []int{11}
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ExchangeMessagesRequest) GetCalls() []*MessageCall {
@@ -1101,7 +1277,7 @@ type ExchangeMessagesResponse struct {
 
 func (x *ExchangeMessagesResponse) Reset() {
 	*x = ExchangeMessagesResponse{}
-	mi := &file_caxton_v1_message_proto_msgTypes[12]
+	mi := &file_caxton_v1_message_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1113,7 +1289,7 @@ func (x *ExchangeMessagesResponse) String() string {
 func (*ExchangeMessagesResponse) ProtoMessage() {}
 
 func (x *ExchangeMessagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_message_proto_msgTypes[12]
+	mi := &file_caxton_v1_message_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1126,7 +1302,7 @@ func (x *ExchangeMessagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeMessagesResponse.ProtoReflect.Descriptor instead.
 func (*ExchangeMessagesResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_message_proto_rawDescGZIP(), []int{12}
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ExchangeMessagesResponse) GetAnswers() []*MessageAnswer {
@@ -1157,7 +1333,7 @@ type ExchangeLimits struct {
 
 func (x *ExchangeLimits) Reset() {
 	*x = ExchangeLimits{}
-	mi := &file_caxton_v1_message_proto_msgTypes[13]
+	mi := &file_caxton_v1_message_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1169,7 +1345,7 @@ func (x *ExchangeLimits) String() string {
 func (*ExchangeLimits) ProtoMessage() {}
 
 func (x *ExchangeLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_message_proto_msgTypes[13]
+	mi := &file_caxton_v1_message_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1182,7 +1358,7 @@ func (x *ExchangeLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeLimits.ProtoReflect.Descriptor instead.
 func (*ExchangeLimits) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_message_proto_rawDescGZIP(), []int{13}
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ExchangeLimits) GetCallsMax() uint32 {
@@ -1225,7 +1401,7 @@ type SubscribeMessagesRequest struct {
 
 func (x *SubscribeMessagesRequest) Reset() {
 	*x = SubscribeMessagesRequest{}
-	mi := &file_caxton_v1_message_proto_msgTypes[14]
+	mi := &file_caxton_v1_message_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1237,7 +1413,7 @@ func (x *SubscribeMessagesRequest) String() string {
 func (*SubscribeMessagesRequest) ProtoMessage() {}
 
 func (x *SubscribeMessagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_message_proto_msgTypes[14]
+	mi := &file_caxton_v1_message_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1250,7 +1426,7 @@ func (x *SubscribeMessagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscribeMessagesRequest.ProtoReflect.Descriptor instead.
 func (*SubscribeMessagesRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_message_proto_rawDescGZIP(), []int{14}
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SubscribeMessagesRequest) GetAddress() string {
@@ -1308,7 +1484,7 @@ type SubscribeMessagesResponse struct {
 
 func (x *SubscribeMessagesResponse) Reset() {
 	*x = SubscribeMessagesResponse{}
-	mi := &file_caxton_v1_message_proto_msgTypes[15]
+	mi := &file_caxton_v1_message_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1320,7 +1496,7 @@ func (x *SubscribeMessagesResponse) String() string {
 func (*SubscribeMessagesResponse) ProtoMessage() {}
 
 func (x *SubscribeMessagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_message_proto_msgTypes[15]
+	mi := &file_caxton_v1_message_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1333,7 +1509,7 @@ func (x *SubscribeMessagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscribeMessagesResponse.ProtoReflect.Descriptor instead.
 func (*SubscribeMessagesResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_message_proto_rawDescGZIP(), []int{15}
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SubscribeMessagesResponse) GetMessage() *Message {
@@ -1381,7 +1557,7 @@ type TraceMessageRequest struct {
 
 func (x *TraceMessageRequest) Reset() {
 	*x = TraceMessageRequest{}
-	mi := &file_caxton_v1_message_proto_msgTypes[16]
+	mi := &file_caxton_v1_message_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1393,7 +1569,7 @@ func (x *TraceMessageRequest) String() string {
 func (*TraceMessageRequest) ProtoMessage() {}
 
 func (x *TraceMessageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_message_proto_msgTypes[16]
+	mi := &file_caxton_v1_message_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1406,7 +1582,7 @@ func (x *TraceMessageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceMessageRequest.ProtoReflect.Descriptor instead.
 func (*TraceMessageRequest) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_message_proto_rawDescGZIP(), []int{16}
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *TraceMessageRequest) GetConversationId() string {
@@ -1462,7 +1638,7 @@ type TraceMessageResponse struct {
 
 func (x *TraceMessageResponse) Reset() {
 	*x = TraceMessageResponse{}
-	mi := &file_caxton_v1_message_proto_msgTypes[17]
+	mi := &file_caxton_v1_message_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1474,7 +1650,7 @@ func (x *TraceMessageResponse) String() string {
 func (*TraceMessageResponse) ProtoMessage() {}
 
 func (x *TraceMessageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_message_proto_msgTypes[17]
+	mi := &file_caxton_v1_message_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1487,7 +1663,7 @@ func (x *TraceMessageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceMessageResponse.ProtoReflect.Descriptor instead.
 func (*TraceMessageResponse) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_message_proto_rawDescGZIP(), []int{17}
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *TraceMessageResponse) GetEvents() []*TraceEvent {
@@ -1560,7 +1736,7 @@ type TraceEvent struct {
 
 func (x *TraceEvent) Reset() {
 	*x = TraceEvent{}
-	mi := &file_caxton_v1_message_proto_msgTypes[18]
+	mi := &file_caxton_v1_message_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1572,7 +1748,7 @@ func (x *TraceEvent) String() string {
 func (*TraceEvent) ProtoMessage() {}
 
 func (x *TraceEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_message_proto_msgTypes[18]
+	mi := &file_caxton_v1_message_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1585,7 +1761,7 @@ func (x *TraceEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceEvent.ProtoReflect.Descriptor instead.
 func (*TraceEvent) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_message_proto_rawDescGZIP(), []int{18}
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *TraceEvent) GetKind() TraceEventKind {
@@ -1717,7 +1893,7 @@ type TraceEffect struct {
 
 func (x *TraceEffect) Reset() {
 	*x = TraceEffect{}
-	mi := &file_caxton_v1_message_proto_msgTypes[19]
+	mi := &file_caxton_v1_message_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1729,7 +1905,7 @@ func (x *TraceEffect) String() string {
 func (*TraceEffect) ProtoMessage() {}
 
 func (x *TraceEffect) ProtoReflect() protoreflect.Message {
-	mi := &file_caxton_v1_message_proto_msgTypes[19]
+	mi := &file_caxton_v1_message_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1742,7 +1918,7 @@ func (x *TraceEffect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceEffect.ProtoReflect.Descriptor instead.
 func (*TraceEffect) Descriptor() ([]byte, []int) {
-	return file_caxton_v1_message_proto_rawDescGZIP(), []int{19}
+	return file_caxton_v1_message_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *TraceEffect) GetKind() TraceEffectKind {
@@ -1863,7 +2039,14 @@ const file_caxton_v1_message_proto_rawDesc = "" +
 	"\vCallFailure\x12\x1f\n" +
 	"\vgrpc_status\x18\x01 \x01(\rR\n" +
 	"grpcStatus\x12,\n" +
-	"\x05error\x18\x02 \x01(\v2\x16.caxton.v1.ErrorDetailR\x05error\"D\n" +
+	"\x05error\x18\x02 \x01(\v2\x16.caxton.v1.ErrorDetailR\x05error\"r\n" +
+	"\x14CancelMessageRequest\x12\x1a\n" +
+	"\breceiver\x18\x01 \x01(\tR\breceiver\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
+	"\x06client\x18\x03 \x01(\tR\x06client\x12\x16\n" +
+	"\x06sender\x18\x04 \x01(\tR\x06sender\"K\n" +
+	"\x15CancelMessageResponse\x122\n" +
+	"\aoutcome\x18\x01 \x01(\x0e2\x18.caxton.v1.CancelOutcomeR\aoutcome\"D\n" +
 	"\x14BatchMessagesRequest\x12,\n" +
 	"\x05calls\x18\x01 \x03(\v2\x16.caxton.v1.MessageCallR\x05calls\"K\n" +
 	"\x15BatchMessagesResponse\x122\n" +
@@ -1932,7 +2115,13 @@ const file_caxton_v1_message_proto_rawDesc = "" +
 	"\n" +
 	"message_id\x18\x03 \x01(\tR\tmessageId\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\x03R\x05bytes\x120\n" +
-	"\arequest\x18\x05 \x01(\v2\x16.caxton.v1.HttpMessageR\arequest*\xaf\x01\n" +
+	"\arequest\x18\x05 \x01(\v2\x16.caxton.v1.HttpMessageR\arequest*\xa3\x01\n" +
+	"\rCancelOutcome\x12\x1e\n" +
+	"\x1aCANCEL_OUTCOME_UNSPECIFIED\x10\x00\x12\x1a\n" +
+	"\x16CANCEL_OUTCOME_REMOVED\x10\x01\x12\x1b\n" +
+	"\x17CANCEL_OUTCOME_STOPPING\x10\x02\x12\x1b\n" +
+	"\x17CANCEL_OUTCOME_FINISHED\x10\x03\x12\x1c\n" +
+	"\x18CANCEL_OUTCOME_NOT_FOUND\x10\x04*\xaf\x01\n" +
 	"\x0eTraceEventKind\x12 \n" +
 	"\x1cTRACE_EVENT_KIND_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18TRACE_EVENT_KIND_ARRIVED\x10\x01\x12\x1c\n" +
@@ -1949,10 +2138,11 @@ const file_caxton_v1_message_proto_rawDesc = "" +
 	"\x17TRACE_EFFECT_KIND_EVENT\x10\x06\x12\x1f\n" +
 	"\x1bTRACE_EFFECT_KIND_TIMER_SET\x10\a\x12\"\n" +
 	"\x1eTRACE_EFFECT_KIND_TIMER_CANCEL\x10\b\x12\x1d\n" +
-	"\x19TRACE_EFFECT_KIND_DESTROY\x10\t2\xab\x05\n" +
+	"\x19TRACE_EFFECT_KIND_DESTROY\x10\t2\xa3\x06\n" +
 	"\x0eMessageService\x12o\n" +
 	"\vSendMessage\x12\x1d.caxton.v1.SendMessageRequest\x1a\x1e.caxton.v1.SendMessageResponse\"!\x82\xd3\xe4\x93\x02\x1b:\amessage\"\x10/api/v1/messages\x12[\n" +
-	"\x03Ask\x12\x15.caxton.v1.AskRequest\x1a\x16.caxton.v1.AskResponse\"%\x82\xd3\xe4\x93\x02\x1f:\amessage\"\x14/api/v1/messages:ask\x12u\n" +
+	"\x03Ask\x12\x15.caxton.v1.AskRequest\x1a\x16.caxton.v1.AskResponse\"%\x82\xd3\xe4\x93\x02\x1f:\amessage\"\x14/api/v1/messages:ask\x12v\n" +
+	"\rCancelMessage\x12\x1f.caxton.v1.CancelMessageRequest\x1a .caxton.v1.CancelMessageResponse\"\"\x82\xd3\xe4\x93\x02\x1c:\x01*\"\x17/api/v1/messages:cancel\x12u\n" +
 	"\rBatchMessages\x12\x1f.caxton.v1.BatchMessagesRequest\x1a .caxton.v1.BatchMessagesResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/api/v1/messages:batch\x12_\n" +
 	"\x10ExchangeMessages\x12\".caxton.v1.ExchangeMessagesRequest\x1a#.caxton.v1.ExchangeMessagesResponse(\x010\x01\x12\x81\x01\n" +
 	"\x11SubscribeMessages\x12#.caxton.v1.SubscribeMessagesRequest\x1a$.caxton.v1.SubscribeMessagesResponse\"\x1f\x82\xd3\xe4\x93\x02\x19\x12\x17/api/v1/messages:stream0\x01\x12o\n" +
@@ -1972,76 +2162,82 @@ func file_caxton_v1_message_proto_rawDescGZIP() []byte {
 	return file_caxton_v1_message_proto_rawDescData
 }
 
-var file_caxton_v1_message_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_caxton_v1_message_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_caxton_v1_message_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_caxton_v1_message_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_caxton_v1_message_proto_goTypes = []any{
-	(TraceEventKind)(0),               // 0: caxton.v1.TraceEventKind
-	(TraceEffectKind)(0),              // 1: caxton.v1.TraceEffectKind
-	(*Message)(nil),                   // 2: caxton.v1.Message
-	(*OutgoingMessage)(nil),           // 3: caxton.v1.OutgoingMessage
-	(*SendMessageRequest)(nil),        // 4: caxton.v1.SendMessageRequest
-	(*SendMessageResponse)(nil),       // 5: caxton.v1.SendMessageResponse
-	(*AskRequest)(nil),                // 6: caxton.v1.AskRequest
-	(*AskResponse)(nil),               // 7: caxton.v1.AskResponse
-	(*MessageCall)(nil),               // 8: caxton.v1.MessageCall
-	(*MessageAnswer)(nil),             // 9: caxton.v1.MessageAnswer
-	(*CallFailure)(nil),               // 10: caxton.v1.CallFailure
-	(*BatchMessagesRequest)(nil),      // 11: caxton.v1.BatchMessagesRequest
-	(*BatchMessagesResponse)(nil),     // 12: caxton.v1.BatchMessagesResponse
-	(*ExchangeMessagesRequest)(nil),   // 13: caxton.v1.ExchangeMessagesRequest
-	(*ExchangeMessagesResponse)(nil),  // 14: caxton.v1.ExchangeMessagesResponse
-	(*ExchangeLimits)(nil),            // 15: caxton.v1.ExchangeLimits
-	(*SubscribeMessagesRequest)(nil),  // 16: caxton.v1.SubscribeMessagesRequest
-	(*SubscribeMessagesResponse)(nil), // 17: caxton.v1.SubscribeMessagesResponse
-	(*TraceMessageRequest)(nil),       // 18: caxton.v1.TraceMessageRequest
-	(*TraceMessageResponse)(nil),      // 19: caxton.v1.TraceMessageResponse
-	(*TraceEvent)(nil),                // 20: caxton.v1.TraceEvent
-	(*TraceEffect)(nil),               // 21: caxton.v1.TraceEffect
-	nil,                               // 22: caxton.v1.Message.HeadersEntry
-	nil,                               // 23: caxton.v1.OutgoingMessage.HeadersEntry
-	(*ErrorDetail)(nil),               // 24: caxton.v1.ErrorDetail
-	(*HttpMessage)(nil),               // 25: caxton.v1.HttpMessage
+	(CancelOutcome)(0),                // 0: caxton.v1.CancelOutcome
+	(TraceEventKind)(0),               // 1: caxton.v1.TraceEventKind
+	(TraceEffectKind)(0),              // 2: caxton.v1.TraceEffectKind
+	(*Message)(nil),                   // 3: caxton.v1.Message
+	(*OutgoingMessage)(nil),           // 4: caxton.v1.OutgoingMessage
+	(*SendMessageRequest)(nil),        // 5: caxton.v1.SendMessageRequest
+	(*SendMessageResponse)(nil),       // 6: caxton.v1.SendMessageResponse
+	(*AskRequest)(nil),                // 7: caxton.v1.AskRequest
+	(*AskResponse)(nil),               // 8: caxton.v1.AskResponse
+	(*MessageCall)(nil),               // 9: caxton.v1.MessageCall
+	(*MessageAnswer)(nil),             // 10: caxton.v1.MessageAnswer
+	(*CallFailure)(nil),               // 11: caxton.v1.CallFailure
+	(*CancelMessageRequest)(nil),      // 12: caxton.v1.CancelMessageRequest
+	(*CancelMessageResponse)(nil),     // 13: caxton.v1.CancelMessageResponse
+	(*BatchMessagesRequest)(nil),      // 14: caxton.v1.BatchMessagesRequest
+	(*BatchMessagesResponse)(nil),     // 15: caxton.v1.BatchMessagesResponse
+	(*ExchangeMessagesRequest)(nil),   // 16: caxton.v1.ExchangeMessagesRequest
+	(*ExchangeMessagesResponse)(nil),  // 17: caxton.v1.ExchangeMessagesResponse
+	(*ExchangeLimits)(nil),            // 18: caxton.v1.ExchangeLimits
+	(*SubscribeMessagesRequest)(nil),  // 19: caxton.v1.SubscribeMessagesRequest
+	(*SubscribeMessagesResponse)(nil), // 20: caxton.v1.SubscribeMessagesResponse
+	(*TraceMessageRequest)(nil),       // 21: caxton.v1.TraceMessageRequest
+	(*TraceMessageResponse)(nil),      // 22: caxton.v1.TraceMessageResponse
+	(*TraceEvent)(nil),                // 23: caxton.v1.TraceEvent
+	(*TraceEffect)(nil),               // 24: caxton.v1.TraceEffect
+	nil,                               // 25: caxton.v1.Message.HeadersEntry
+	nil,                               // 26: caxton.v1.OutgoingMessage.HeadersEntry
+	(*ErrorDetail)(nil),               // 27: caxton.v1.ErrorDetail
+	(*HttpMessage)(nil),               // 28: caxton.v1.HttpMessage
 }
 var file_caxton_v1_message_proto_depIdxs = []int32{
-	22, // 0: caxton.v1.Message.headers:type_name -> caxton.v1.Message.HeadersEntry
-	23, // 1: caxton.v1.OutgoingMessage.headers:type_name -> caxton.v1.OutgoingMessage.HeadersEntry
-	3,  // 2: caxton.v1.SendMessageRequest.message:type_name -> caxton.v1.OutgoingMessage
-	3,  // 3: caxton.v1.AskRequest.message:type_name -> caxton.v1.OutgoingMessage
-	2,  // 4: caxton.v1.AskResponse.reply:type_name -> caxton.v1.Message
-	3,  // 5: caxton.v1.MessageCall.message:type_name -> caxton.v1.OutgoingMessage
-	5,  // 6: caxton.v1.MessageAnswer.sent:type_name -> caxton.v1.SendMessageResponse
-	7,  // 7: caxton.v1.MessageAnswer.replied:type_name -> caxton.v1.AskResponse
-	10, // 8: caxton.v1.MessageAnswer.failure:type_name -> caxton.v1.CallFailure
-	24, // 9: caxton.v1.CallFailure.error:type_name -> caxton.v1.ErrorDetail
-	8,  // 10: caxton.v1.BatchMessagesRequest.calls:type_name -> caxton.v1.MessageCall
-	9,  // 11: caxton.v1.BatchMessagesResponse.answers:type_name -> caxton.v1.MessageAnswer
-	8,  // 12: caxton.v1.ExchangeMessagesRequest.calls:type_name -> caxton.v1.MessageCall
-	9,  // 13: caxton.v1.ExchangeMessagesResponse.answers:type_name -> caxton.v1.MessageAnswer
-	15, // 14: caxton.v1.ExchangeMessagesResponse.limits:type_name -> caxton.v1.ExchangeLimits
-	2,  // 15: caxton.v1.SubscribeMessagesResponse.message:type_name -> caxton.v1.Message
-	20, // 16: caxton.v1.TraceMessageResponse.events:type_name -> caxton.v1.TraceEvent
-	0,  // 17: caxton.v1.TraceEvent.kind:type_name -> caxton.v1.TraceEventKind
-	2,  // 18: caxton.v1.TraceEvent.message:type_name -> caxton.v1.Message
-	21, // 19: caxton.v1.TraceEvent.effects:type_name -> caxton.v1.TraceEffect
-	1,  // 20: caxton.v1.TraceEffect.kind:type_name -> caxton.v1.TraceEffectKind
-	25, // 21: caxton.v1.TraceEffect.request:type_name -> caxton.v1.HttpMessage
-	4,  // 22: caxton.v1.MessageService.SendMessage:input_type -> caxton.v1.SendMessageRequest
-	6,  // 23: caxton.v1.MessageService.Ask:input_type -> caxton.v1.AskRequest
-	11, // 24: caxton.v1.MessageService.BatchMessages:input_type -> caxton.v1.BatchMessagesRequest
-	13, // 25: caxton.v1.MessageService.ExchangeMessages:input_type -> caxton.v1.ExchangeMessagesRequest
-	16, // 26: caxton.v1.MessageService.SubscribeMessages:input_type -> caxton.v1.SubscribeMessagesRequest
-	18, // 27: caxton.v1.MessageService.TraceMessage:input_type -> caxton.v1.TraceMessageRequest
-	5,  // 28: caxton.v1.MessageService.SendMessage:output_type -> caxton.v1.SendMessageResponse
-	7,  // 29: caxton.v1.MessageService.Ask:output_type -> caxton.v1.AskResponse
-	12, // 30: caxton.v1.MessageService.BatchMessages:output_type -> caxton.v1.BatchMessagesResponse
-	14, // 31: caxton.v1.MessageService.ExchangeMessages:output_type -> caxton.v1.ExchangeMessagesResponse
-	17, // 32: caxton.v1.MessageService.SubscribeMessages:output_type -> caxton.v1.SubscribeMessagesResponse
-	19, // 33: caxton.v1.MessageService.TraceMessage:output_type -> caxton.v1.TraceMessageResponse
-	28, // [28:34] is the sub-list for method output_type
-	22, // [22:28] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	25, // 0: caxton.v1.Message.headers:type_name -> caxton.v1.Message.HeadersEntry
+	26, // 1: caxton.v1.OutgoingMessage.headers:type_name -> caxton.v1.OutgoingMessage.HeadersEntry
+	4,  // 2: caxton.v1.SendMessageRequest.message:type_name -> caxton.v1.OutgoingMessage
+	4,  // 3: caxton.v1.AskRequest.message:type_name -> caxton.v1.OutgoingMessage
+	3,  // 4: caxton.v1.AskResponse.reply:type_name -> caxton.v1.Message
+	4,  // 5: caxton.v1.MessageCall.message:type_name -> caxton.v1.OutgoingMessage
+	6,  // 6: caxton.v1.MessageAnswer.sent:type_name -> caxton.v1.SendMessageResponse
+	8,  // 7: caxton.v1.MessageAnswer.replied:type_name -> caxton.v1.AskResponse
+	11, // 8: caxton.v1.MessageAnswer.failure:type_name -> caxton.v1.CallFailure
+	27, // 9: caxton.v1.CallFailure.error:type_name -> caxton.v1.ErrorDetail
+	0,  // 10: caxton.v1.CancelMessageResponse.outcome:type_name -> caxton.v1.CancelOutcome
+	9,  // 11: caxton.v1.BatchMessagesRequest.calls:type_name -> caxton.v1.MessageCall
+	10, // 12: caxton.v1.BatchMessagesResponse.answers:type_name -> caxton.v1.MessageAnswer
+	9,  // 13: caxton.v1.ExchangeMessagesRequest.calls:type_name -> caxton.v1.MessageCall
+	10, // 14: caxton.v1.ExchangeMessagesResponse.answers:type_name -> caxton.v1.MessageAnswer
+	18, // 15: caxton.v1.ExchangeMessagesResponse.limits:type_name -> caxton.v1.ExchangeLimits
+	3,  // 16: caxton.v1.SubscribeMessagesResponse.message:type_name -> caxton.v1.Message
+	23, // 17: caxton.v1.TraceMessageResponse.events:type_name -> caxton.v1.TraceEvent
+	1,  // 18: caxton.v1.TraceEvent.kind:type_name -> caxton.v1.TraceEventKind
+	3,  // 19: caxton.v1.TraceEvent.message:type_name -> caxton.v1.Message
+	24, // 20: caxton.v1.TraceEvent.effects:type_name -> caxton.v1.TraceEffect
+	2,  // 21: caxton.v1.TraceEffect.kind:type_name -> caxton.v1.TraceEffectKind
+	28, // 22: caxton.v1.TraceEffect.request:type_name -> caxton.v1.HttpMessage
+	5,  // 23: caxton.v1.MessageService.SendMessage:input_type -> caxton.v1.SendMessageRequest
+	7,  // 24: caxton.v1.MessageService.Ask:input_type -> caxton.v1.AskRequest
+	12, // 25: caxton.v1.MessageService.CancelMessage:input_type -> caxton.v1.CancelMessageRequest
+	14, // 26: caxton.v1.MessageService.BatchMessages:input_type -> caxton.v1.BatchMessagesRequest
+	16, // 27: caxton.v1.MessageService.ExchangeMessages:input_type -> caxton.v1.ExchangeMessagesRequest
+	19, // 28: caxton.v1.MessageService.SubscribeMessages:input_type -> caxton.v1.SubscribeMessagesRequest
+	21, // 29: caxton.v1.MessageService.TraceMessage:input_type -> caxton.v1.TraceMessageRequest
+	6,  // 30: caxton.v1.MessageService.SendMessage:output_type -> caxton.v1.SendMessageResponse
+	8,  // 31: caxton.v1.MessageService.Ask:output_type -> caxton.v1.AskResponse
+	13, // 32: caxton.v1.MessageService.CancelMessage:output_type -> caxton.v1.CancelMessageResponse
+	15, // 33: caxton.v1.MessageService.BatchMessages:output_type -> caxton.v1.BatchMessagesResponse
+	17, // 34: caxton.v1.MessageService.ExchangeMessages:output_type -> caxton.v1.ExchangeMessagesResponse
+	20, // 35: caxton.v1.MessageService.SubscribeMessages:output_type -> caxton.v1.SubscribeMessagesResponse
+	22, // 36: caxton.v1.MessageService.TraceMessage:output_type -> caxton.v1.TraceMessageResponse
+	30, // [30:37] is the sub-list for method output_type
+	23, // [23:30] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_caxton_v1_message_proto_init() }
@@ -2058,15 +2254,15 @@ func file_caxton_v1_message_proto_init() {
 		(*MessageAnswer_Replied)(nil),
 		(*MessageAnswer_Failure)(nil),
 	}
-	file_caxton_v1_message_proto_msgTypes[16].OneofWrappers = []any{}
-	file_caxton_v1_message_proto_msgTypes[17].OneofWrappers = []any{}
+	file_caxton_v1_message_proto_msgTypes[18].OneofWrappers = []any{}
+	file_caxton_v1_message_proto_msgTypes[19].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_caxton_v1_message_proto_rawDesc), len(file_caxton_v1_message_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   22,
+			NumEnums:      3,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

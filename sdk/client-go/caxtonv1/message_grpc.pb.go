@@ -21,6 +21,7 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	MessageService_SendMessage_FullMethodName       = "/caxton.v1.MessageService/SendMessage"
 	MessageService_Ask_FullMethodName               = "/caxton.v1.MessageService/Ask"
+	MessageService_CancelMessage_FullMethodName     = "/caxton.v1.MessageService/CancelMessage"
 	MessageService_BatchMessages_FullMethodName     = "/caxton.v1.MessageService/BatchMessages"
 	MessageService_ExchangeMessages_FullMethodName  = "/caxton.v1.MessageService/ExchangeMessages"
 	MessageService_SubscribeMessages_FullMethodName = "/caxton.v1.MessageService/SubscribeMessages"
@@ -35,6 +36,9 @@ type MessageServiceClient interface {
 	SendMessage(ctx context.Context, in *SendMessageRequest, opts ...grpc.CallOption) (*SendMessageResponse, error)
 	// Sends a message and waits for its reply.
 	Ask(ctx context.Context, in *AskRequest, opts ...grpc.CallOption) (*AskResponse, error)
+	// Cancels a message that waits or runs, and the asks that its handler waits for. Answers when that is durable, which is before
+	// the handler has ended. A repeat does no harm.
+	CancelMessage(ctx context.Context, in *CancelMessageRequest, opts ...grpc.CallOption) (*CancelMessageResponse, error)
 	// Makes many sends and asks, in the order of the list, and answers when each has its answer. Each call succeeds or
 	// fails by itself.
 	BatchMessages(ctx context.Context, in *BatchMessagesRequest, opts ...grpc.CallOption) (*BatchMessagesResponse, error)
@@ -106,6 +110,16 @@ func (c *messageServiceClient) Ask(ctx context.Context, in *AskRequest, opts ...
 	return out, nil
 }
 
+func (c *messageServiceClient) CancelMessage(ctx context.Context, in *CancelMessageRequest, opts ...grpc.CallOption) (*CancelMessageResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CancelMessageResponse)
+	err := c.cc.Invoke(ctx, MessageService_CancelMessage_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *messageServiceClient) BatchMessages(ctx context.Context, in *BatchMessagesRequest, opts ...grpc.CallOption) (*BatchMessagesResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(BatchMessagesResponse)
@@ -166,6 +180,9 @@ type MessageServiceServer interface {
 	SendMessage(context.Context, *SendMessageRequest) (*SendMessageResponse, error)
 	// Sends a message and waits for its reply.
 	Ask(context.Context, *AskRequest) (*AskResponse, error)
+	// Cancels a message that waits or runs, and the asks that its handler waits for. Answers when that is durable, which is before
+	// the handler has ended. A repeat does no harm.
+	CancelMessage(context.Context, *CancelMessageRequest) (*CancelMessageResponse, error)
 	// Makes many sends and asks, in the order of the list, and answers when each has its answer. Each call succeeds or
 	// fails by itself.
 	BatchMessages(context.Context, *BatchMessagesRequest) (*BatchMessagesResponse, error)
@@ -222,6 +239,9 @@ func (UnimplementedMessageServiceServer) SendMessage(context.Context, *SendMessa
 }
 func (UnimplementedMessageServiceServer) Ask(context.Context, *AskRequest) (*AskResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Ask not implemented")
+}
+func (UnimplementedMessageServiceServer) CancelMessage(context.Context, *CancelMessageRequest) (*CancelMessageResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CancelMessage not implemented")
 }
 func (UnimplementedMessageServiceServer) BatchMessages(context.Context, *BatchMessagesRequest) (*BatchMessagesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method BatchMessages not implemented")
@@ -288,6 +308,24 @@ func _MessageService_Ask_Handler(srv interface{}, ctx context.Context, dec func(
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(MessageServiceServer).Ask(ctx, req.(*AskRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _MessageService_CancelMessage_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CancelMessageRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MessageServiceServer).CancelMessage(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: MessageService_CancelMessage_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MessageServiceServer).CancelMessage(ctx, req.(*CancelMessageRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -360,6 +398,10 @@ var MessageService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Ask",
 			Handler:    _MessageService_Ask_Handler,
+		},
+		{
+			MethodName: "CancelMessage",
+			Handler:    _MessageService_CancelMessage_Handler,
 		},
 		{
 			MethodName: "BatchMessages",

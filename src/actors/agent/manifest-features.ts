@@ -33,6 +33,7 @@ const NEEDS: Needs<AgentManifest> = {
   upgrade: ({ rehearse }) => rehearse && ["history", "spec.upgrade.rehearse"],
   variantFlags: () => ["rollouts", "A flag with variants (spec.flags)"],
   expireAfterIdleMs: () => ["actorEnds", "spec.expireAfterIdleMs"],
+  cancelGraceMs: () => ["cancellation", "spec.cancelGraceMs"],
   callers: () => ["namespaces", "spec.callers"],
   requestsTo: () => ["requestsTo", "spec.requestsTo"],
   quota: () => ["quotas", "spec.quota"],

@@ -22,6 +22,9 @@ import { socketFindings } from "./socket-routes.ts";
 import { type Tool, toolsSchema } from "./tools.ts";
 import { type UpgradeSettings, upgradeSchema } from "./upgrade-settings.ts";
 
+/** Longer than the default timeout of an ask, so that a compensation can wait for one. */
+export const CANCEL_GRACE_DEFAULT_MS = 60_000;
+
 /** A valid manifest with all defaults filled in. The object is frozen. */
 export interface AgentManifest {
   readonly namespace: string;
@@ -33,6 +36,8 @@ export interface AgentManifest {
   readonly reentrant: boolean;
   /** Time without a turn after which an actor that has nothing left to do is removed. */
   readonly expireAfterIdleMs?: number | undefined;
+  /** Time that a cancelled handler has to end. Default: CANCEL_GRACE_DEFAULT_MS. */
+  readonly cancelGraceMs?: number | undefined;
   readonly limits: AgentLimits;
   /** Maximum number of attempts at one message before it becomes a dead letter. */
   readonly attemptsMax: number;
@@ -278,6 +283,16 @@ export const manifestSchema = z.strictObject({
           description:
             "Removes an actor, with its memory and state, after this time without a turn. Spares actors with mail, timers, open handlers or WebSockets. See docs/agents/lifetime.md.",
           defaultText: "never",
+        }),
+      cancelGraceMs: z
+        .int()
+        .min(100)
+        .max(365 * DAY_MS)
+        .optional()
+        .meta({
+          description:
+            "Time that a cancelled handler has for its compensation. The node then ends it, and its message becomes a dead letter. See docs/agents/cancellation.md.",
+          defaultText: String(CANCEL_GRACE_DEFAULT_MS),
         }),
       limits: limitsSchema,
       attemptsMax: count(

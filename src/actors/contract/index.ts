@@ -88,6 +88,8 @@ export {
   ASK_TIMEOUT_DEFAULT_MS,
   type AskInput,
   type AskResult,
+  type CancelInput,
+  type CancelOutcome,
   type SendInput,
   type SendResult,
   UNNAMED_CLIENT,

@@ -63,7 +63,26 @@ export interface AskResult {
   readonly reply: Message;
 }
 
+export interface CancelInput {
+  readonly receiver: string;
+  readonly id: string;
+  /** Name of the client, or address of the actor, that has sent the message. If undefined, the id must be unambiguous. */
+  readonly sender?: string | undefined;
+  /** True if the sender itself cancels. The message is then refused if it arrives later. */
+  readonly isOwn?: boolean;
+}
+
+/**
+ * - `removed`: the message was waiting, and no turn of it has taken effect.
+ * - `stopping`: the message has an open handler, which is notified.
+ * - `finished`: the message was handled, has failed or was cancelled before. Known only if the sender cancels, within `dedupWindowMs`.
+ * - `not-found`: the receiver has no such message.
+ */
+export type CancelOutcome = "removed" | "stopping" | "finished" | "not-found";
+
 export interface MessageOperations {
+  /** Cancels a waiting or running message. Resolves when that is durable, which is before its handler has ended. */
+  cancel(input: CancelInput): Promise<CancelOutcome>;
   /** Sends a message. Resolves when the message is durable. */
   send(input: SendInput): Promise<SendResult>;
   /** Resolves with the reply. Without one, rejects with ASK_TIMEOUT, AGENT_FAILED or another code. */

@@ -16,6 +16,13 @@ export const FLAG_CLIENT = 16;
  */
 export const FLAG_CANCEL = 32;
 
+/** Correlation of the failure that tells a handler that its message is cancelled. No ask has this number. */
+export const NOTICE_CORRELATION = 0;
+/** Header of an ask that goes on when its handler is cancelled. */
+export const SHIELD_HEADER = "caxton-shield";
+/** Header of an ask whose receiver is cancelled whenever the ask ends without a reply. */
+export const CANCEL_HEADER = "caxton-cancel";
+
 export const PERFORMATIVES = [
   "inform",
   "request",

@@ -59,6 +59,7 @@ export {
 } from "./effects.ts";
 export {
   FLAG_CANCEL,
+  SHIELD_HEADER,
   FLAG_CLIENT,
   FLAG_FAILURE,
   FLAG_REPLY,
@@ -134,3 +135,4 @@ export {
   STREAM_PREFIX,
 } from "./web-headers.ts";
 export { shortenRequests } from "./logged-requests.ts";
+export { isCancellationNotice } from "./cancellation.ts";

@@ -16,6 +16,7 @@ import { unavailabilityOf } from "./state/availability.ts";
 import { clientMessageOf } from "./state/client-message.ts";
 import { applyDeletion, endActor } from "./apply-delete.ts";
 import { changeVersion, deploy } from "./apply-deploy.ts";
+import { applyCancel } from "./cancel/apply-cancel.ts";
 import { changeSchedule } from "./apply-schedule.ts";
 import {
   type ControlFollowUp,
@@ -27,7 +28,7 @@ import { announceRestore, resetRestorePoint } from "./state/restore-point.ts";
 import type { Control, SkipLost } from "./control.ts";
 import { Outbox } from "./state/outbox.ts";
 import { dropSleepers, markErased } from "./state/sleepers.ts";
-import { disableAwaitedTimers, failHandlers } from "./turns/open-handlers.ts";
+import { ALL_HANDLERS, disableAwaitedTimers, failHandlers } from "./turns/open-handlers.ts";
 import { AGENT_DELETED } from "./state/dead-letter-store.ts";
 import type { PartitionState } from "./state/partition-state.ts";
 import { updateFlags } from "./state/flags/agent-flags.ts";
@@ -64,6 +65,9 @@ export function applyControl(
     case "release":
     case "reset":
       changeActor(state, control, follow);
+      break;
+    case "cancel":
+      applyCancel(state, control, follow);
       break;
     case "delete":
     case "dead-letters-drop":
@@ -217,10 +221,7 @@ function changeActor(
   switch (control.kind) {
     case "end-handlers":
       if (control.code === "HANDLER_NEVER_SETTLES") disableAwaitedTimers(state, actor);
-      for (const { handler, code, reason } of failHandlers(state, actor, control, control.atMs)) {
-        follow.failures.push({ sender: actor.address, root: handler.root, code, reason });
-      }
-      follow.cancelled.push(actor);
+      endHandlers(state, actor, control, follow);
       return;
     case "hold":
       actor.phase = { kind: "quarantined", code: control.code, reason: control.reason };
@@ -241,6 +242,18 @@ function changeActor(
       resetActor(state, actor, "the actor was reset", follow);
       return;
   }
+}
+
+function endHandlers(
+  state: PartitionState,
+  actor: Actor,
+  control: Extract<Control, { kind: "end-handlers" }>,
+  follow: ControlFollowUp,
+): void {
+  const { atMs, handler: only = ALL_HANDLERS } = control;
+  for (const { handler, code, reason } of failHandlers(state, actor, control, atMs, only))
+    follow.failures.push({ sender: actor.address, root: handler.root, code, reason });
+  follow.ended.push({ actor, handler: only });
 }
 
 /**

@@ -24,8 +24,10 @@ export interface ControlFollowUp {
   /** Actors whose upgrade does not wait for a message. */
   readonly hastened: Actor[];
   readonly deliveries: Delivery[];
-  /** Actors whose open handlers were all ended by the host. The code of these actors must be notified. */
-  readonly cancelled: Actor[];
+  /** Handlers that the host has ended, by their `rootSeq` or as ALL_HANDLERS. The code of these actors must be notified. */
+  readonly ended: { readonly actor: Actor; readonly handler: number }[];
+  /** Open handlers whose messages are cancelled, by their `rootSeq`. */
+  readonly cancelled: { readonly actor: Actor; readonly handler: number }[];
   /** Failures to send to actors in place of the replies that they wait for. */
   readonly failures: { sender: string; root: RootMessage; code: string; reason: string }[];
   /** Messages whose handlers an operator has ended. If such a handler was streaming its reply, the stream is marked as interrupted. */
@@ -47,6 +49,7 @@ export function emptyFollowUp(atMs: number): ControlFollowUp {
     outdated: [],
     hastened: [],
     deliveries: [],
+    ended: [],
     cancelled: [],
     failures: [],
     interrupted: [],

@@ -2,6 +2,7 @@ import type { ClusterFeature } from "../../base/cluster-version.ts";
 import type { FlagOverrides } from "../agent/flags.ts";
 import { scheduledActor } from "../agent/scheduled-message.ts";
 import { receiverOf } from "../message/envelope.ts";
+import type { CancelControl } from "./cancel/apply-cancel.ts";
 import type { DigestBounds, StateDigest } from "./checkpoint/state-digest.ts";
 import type { NamespacesControl } from "./state/namespace-rules.ts";
 import type { PartitionState } from "./state/partition-state.ts";
@@ -58,10 +59,12 @@ type ControlOfKind =
       readonly code: string;
       readonly reason: string;
     }
-  /** Fails all open handlers of the actor. */
+  | CancelControl
+  /** Fails all open handlers of the actor, or only the cancelled one whose `rootSeq` is `handler`. */
   | {
       readonly kind: "end-handlers";
       readonly actor: string;
+      readonly handler?: number;
       readonly atMs: number;
       readonly code: string;
       readonly reason: string;
@@ -191,6 +194,7 @@ const FEATURES: Readonly<Record<Control["kind"], ClusterFeature | "always">> = {
   "dead-letters-drop": "erasure",
   settings: "loggedLimits",
   digest: "stateDigests",
+  cancel: "cancellation",
   "restore-points-drop": "restorePointsByDeployment",
 };
 

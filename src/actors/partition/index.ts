@@ -41,7 +41,14 @@ export { type RangeSource, readFrom, type BlobReading } from "./state/index/read
 export { listSleepers, type SleeperPage } from "./sleep/stored-sleeper.ts";
 export { heirIndexOf, splitState } from "./split/split-state.ts";
 export type { AgentShare } from "./state/agent-share.ts";
-export { Actor, type ActorImage, dueMsOfCopy, Handler, hasPromises } from "./state/actor.ts";
+export {
+  Actor,
+  type ActorImage,
+  dueMsOfCopy,
+  Handler,
+  hasPromises,
+  newAsk,
+} from "./state/actor.ts";
 export { requestIdOf, WEBHOOK_CLIENT } from "./state/answered-webhooks.ts";
 export type { ClientOutcome } from "./state/client-ids.ts";
 export {

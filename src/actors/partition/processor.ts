@@ -46,6 +46,7 @@ import { beginQuarantinedReplay } from "./checkpoint/quarantined-images.ts";
 import { mustRestore } from "./state/pending-restore.ts";
 import { dropRestorePoint, pointsToDrop, type RestorePointsDrop } from "./state/restore-point.ts";
 import { Upgrades } from "./turns/upgrades.ts";
+import { Cancellations } from "./cancel/cancellations.ts";
 import { OldWork } from "./old-work.ts";
 import { OwnerLimits } from "./owner-limits.ts";
 import { type ControlDone, followUp, writeControl } from "./write-control.ts";
@@ -84,6 +85,7 @@ export class PartitionProcessor {
   readonly rehearsals: Rehearsals;
   readonly replacements = new Replacements(this);
   readonly oldWork = new OldWork(this);
+  readonly cancellations = new Cancellations(this);
   readonly ownerLimits = new OwnerLimits(this);
   readonly crashSuspects: CrashSuspects;
   readonly pressure: BackPressure;
@@ -172,6 +174,7 @@ export class PartitionProcessor {
     if (!wasClean) this.crashSuspects.suspectPending();
     for (const actor of this.state.actors) {
       this.upgrades.review(actor);
+      if (actor.handlers.size > 0) this.cancellations.handlers.resume(actor);
       // The previous process may have crashed after the turn that left the handler open, and before it ended the handler.
       this.turns.endStuck(actor);
       if (actor.phase.kind === "backoff") this.backoff.push(actor.phase.retryAtMs, actor);
@@ -184,7 +187,7 @@ export class PartitionProcessor {
 
   /** Time in milliseconds until `tick` has work. Infinity if no work is scheduled. */
   get tickInMs(): number {
-    if (this.crashSuspects.isWaiting) return 0;
+    if (this.crashSuspects.isWaiting || this.cancellations.hasWork) return 0;
     const { timerQueue, askDeadlines, time } = this.state;
     const { upgrades, backoff, turns } = this;
     const { isPaused } = this.oldWork;
@@ -194,6 +197,7 @@ export class PartitionProcessor {
       backoff.minKey,
       upgrades.nextTickMs,
       turns.endings.nextTickMs,
+      this.cancellations.handlers.nextTickMs,
     );
     const dueMs = Math.min(
       isPaused ? Infinity : timerQueue.minKey,
@@ -215,7 +219,7 @@ export class PartitionProcessor {
     return Math.max(time.entryMs, time.elapsedMs) + QUIET_MS_MAX;
   }
 
-  /** Handles everything that is due: delayed retries, timers, and the deadlines of asks, upgrades and `destroy`. */
+  /** Handles everything that is due: delayed retries, timers, cancellations, and the deadlines of asks, upgrades and `destroy`. */
   tick(): void {
     const servedMs = this.clock.servedMs();
     this.crashSuspects.tick();
@@ -226,6 +230,7 @@ export class PartitionProcessor {
       this.fireTimers(this.clock.elapsedMs());
       this.expireAsks(servedMs);
     }
+    this.cancellations.tick();
     const isQuiet = this.clock.elapsedMs() >= this.quietEndMs && !this.frames.hasWaiting;
     if (isQuiet) this.control({ kind: "clock-set" });
   }

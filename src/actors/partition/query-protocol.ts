@@ -16,6 +16,8 @@ import type { LogEnd } from "./state/outbox.ts";
 import type { FlagCounts } from "./state/flags/flag-test.ts";
 import type { WaitingWork } from "../contract/pause.ts";
 import type { RehearsedActor } from "./turns/rehearsals.ts";
+import type { CancelInput } from "../contract/messages.ts";
+import type { CancelAnswer } from "./cancel/cancellations.ts";
 import type { Refusal } from "./intake/admission.ts";
 
 interface OfActor {
@@ -74,6 +76,8 @@ interface Reads {
 
 /** Requests that change something. They are sent as queries, because nodes of earlier releases expect them there. */
 interface Commands {
+  /** Cancels a message. The addresses are in their escaped form. Needs cluster version 11. */
+  cancel: [CancelInput, CancelAnswer];
   /** Reverts or forks an actor. Needs cluster version 6. */
   replace: [ReplaceRequest, ReplaceOutcome];
   /**

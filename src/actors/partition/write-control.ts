@@ -15,7 +15,6 @@ import { mayEnd } from "./state/ending.ts";
 import { flagGenerationOf } from "./state/flags/agent-flags.ts";
 import { mustRestore } from "./state/pending-restore.ts";
 import { isSameSettings } from "./state/state-settings.ts";
-import { ALL_HANDLERS } from "./turns/open-handlers.ts";
 
 /** Space that a control entry needs in addition to its JSON: it may be followed by a failure or a dead letter. */
 export const CONTROL_OVERHEAD_BYTES = 2 * SMALL_ENTRY_BYTES;
@@ -50,7 +49,7 @@ const NEEDS_TIME: ReadonlySet<Control["kind"]> = new Set([
 export type ControlDone = (result: boolean | Unreadable) => void;
 
 export function writeControl(host: PartitionProcessor, given: Control, done?: ControlDone): void {
-  const { state, frames, waker, ports, clock } = host;
+  const { state, frames, waker, clock } = host;
   // Evicts before the retry: earlier releases evict excess dead letters at once, so their recovery would skip a logged retry of such a letter.
   if (given.kind === "dead-letter-retry") host.ownerLimits.evictDeadLetters();
   const control = NEEDS_TIME.has(given.kind) ? { ...given, nowMs: clock.nowMs() } : given;
@@ -69,21 +68,27 @@ export function writeControl(host: PartitionProcessor, given: Control, done?: Co
       if (done !== undefined) frames.afterCommit(() => done(false));
       return;
     }
-    state.time.entryMs = clock.elapsedMs();
     frames.writer.control(json);
     if (control.kind === "cluster-version") frames.writer.raisesClusterVersion = true;
-    const follow = applyControl(state, control, (id) => ports.revision(id));
-    if (CHANGES_QUOTAS.has(control.kind)) ports.reviewQuotas(state);
-    if (CHANGES_SLEEPERS.has(control.kind))
-      host.onChange?.("agent" in control ? control.agent : undefined);
-    host.mail.http.changed(asksAffectedBy(host, control));
-    host.oldWork.controlled(control, follow.deliveries);
-    followUp(host, follow);
-    host.crashSuspects.review();
+    carryOut(host, control);
     if (done !== undefined) frames.afterCommit(() => done(true));
     if (control.kind === "cluster-version") host.ownerLimits.applySettings();
   };
   frames.whenSpace(CONTROL_OVERHEAD_BYTES + Buffer.byteLength(json) + messageBytes, write, isReady);
+}
+
+/** Applies a control entry that has just been written, and does the work that follows from it. */
+export function carryOut(host: PartitionProcessor, control: Control): void {
+  const { state, ports } = host;
+  state.time.entryMs = host.clock.elapsedMs();
+  const follow = applyControl(state, control, (id) => ports.revision(id));
+  if (CHANGES_QUOTAS.has(control.kind)) ports.reviewQuotas(state);
+  if (CHANGES_SLEEPERS.has(control.kind))
+    host.onChange?.("agent" in control ? control.agent : undefined);
+  host.mail.http.changed(asksAffectedBy(host, control));
+  host.oldWork.controlled(control, follow.deliveries);
+  followUp(host, follow);
+  host.crashSuspects.review();
 }
 
 /** Prepares the deletion of a sleeper whose data is lost. Returns false if the entry is no such deletion, or the index is damaged too. */
@@ -108,10 +113,12 @@ export function followUp(host: PartitionProcessor, follow: ControlFollowUp): voi
   }
   for (const actor of follow.dropped) ports.executor.drop(actor);
   for (const actor of follow.unavailable) host.pressure.measure(actor);
-  for (const actor of follow.cancelled) {
+  for (const { actor, handler } of follow.cancelled)
+    host.cancellations.handlers.begin(actor, handler);
+  for (const { actor, handler } of follow.ended) {
     // An ephemeral actor without live memory has lost its handlers already.
     const hasHandlers = !actor.agent.isEphemeral || actor.live !== undefined;
-    if (hasHandlers) mail.cancel(actor, ALL_HANDLERS);
+    if (hasHandlers) mail.cancel(actor, handler);
   }
   for (const { sender, root, code, reason } of follow.failures) {
     mail.failures.sendFailure(sender, root, code, reason);
@@ -143,6 +150,7 @@ export function endsMailboxes({ ports }: PartitionProcessor, control: Control): 
 /** Returns the asks of the actors whose rules or availability a control entry may change. */
 function asksAffectedBy(host: PartitionProcessor, control: Control): Iterable<PendingAsk> {
   const { state } = host;
+  if (control.kind === "cancel") return [];
   if ("actor" in control) return state.actorByAddress(control.actor)?.asks.values() ?? [];
   if (control.kind !== "deploy" && control.kind !== "suspend" && control.kind !== "resume")
     return [];

@@ -35,6 +35,8 @@ const HANDLERS: Handlers = {
   },
   replace: (query, ports, reply) =>
     ports.partition(query.partition).processor.replacements.replace(query, reply),
+  cancel: (query, ports, reply) =>
+    ports.partition(query.partition).processor.cancellations.cancel(query, reply),
   rehearse: ({ partition, revision, actorsMax }, ports, reply) => {
     const { processor } = ports.partition(partition);
     processor.rehearsals.start(processor.ports.revision(revision), actorsMax, reply);

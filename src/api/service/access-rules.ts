@@ -120,6 +120,12 @@ export function sendingTo(receiver: string): Access {
 export const MESSAGE_RULES: AccessRules<MessageServiceService> = {
   sendMessage: sending,
   ask: sending,
+  cancelMessage: {
+    kind: "change",
+    permission: ({ sender }) => (sender === "" ? "messages.send" : "agents.operate"),
+    on: ({ receiver }) => actorAt(receiver),
+    detail: ({ id, sender }) => (sender === "" ? id : `${id} from ${sender}`),
+  },
   subscribeMessages: {
     ...list("contents.read", ({ address, repliesFrom }) =>
       repliesFrom === "" ? resourceAt(address.replace(/\/$/, "")) : actorAt(repliesFrom),

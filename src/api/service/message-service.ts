@@ -19,6 +19,8 @@ import { pathOf, type Scope } from "../auth/scope.ts";
 import type {
   AskRequest,
   AskResponse,
+  CancelMessageRequest,
+  CancelMessageResponse,
   MessageServiceService,
   OutgoingMessage,
   SendMessageRequest,
@@ -28,11 +30,12 @@ import type {
   TraceMessageRequest,
   TraceMessageResponse,
 } from "../../gen/caxton/v1/message.ts";
+import { CancelOutcome } from "../../gen/caxton/v1/message.ts";
 import type { ApiContext, CallInfo } from "../request.ts";
 import { encodeMessage } from "./encode.ts";
 import { encodeTraceEvent } from "./encode-trace.ts";
 import { type Methods, streamOf, type StreamSource } from "./method.ts";
-import { checkMessage, refusal, refuse } from "./validate.ts";
+import { checkCancellation, checkMessage, refusal, refuse } from "./validate.ts";
 
 const ASK_TIMEOUT_MAX_MS = 86_400_000;
 const TRACE_TIMEOUT_DEFAULT_MS = 10_000;
@@ -44,12 +47,21 @@ const RETRY_AGE_SHARE = 0.75;
 /** Approximate size of an envelope without its content. */
 const ENVELOPE_BYTES = 512;
 
+const ANY_SENDER = "*";
+const CANCEL_OUTCOMES = {
+  removed: CancelOutcome.REMOVED,
+  stopping: CancelOutcome.STOPPING,
+  finished: CancelOutcome.FINISHED,
+  "not-found": CancelOutcome.NOT_FOUND,
+} as const;
+
 type Draft<T> = { -readonly [K in keyof T]: T[K] };
 
 export function messageService(api: ApiContext): Methods<MessageServiceService> {
   return {
     sendMessage: (request: SendMessageRequest, call) => send(api, request, call),
     ask: (request: AskRequest, call) => ask(api, request, call),
+    cancelMessage: (request: CancelMessageRequest, call) => cancel(api, request, call),
     traceMessage: (request: TraceMessageRequest, call) => trace(api, request, call),
     subscribeMessages: streamOf(messageSource(api), api),
   };
@@ -75,6 +87,20 @@ export async function ask(
   const asked = await resultOf(input, api.kernel.messages.ask(input));
   if (!asked.duplicate) api.metrics.messageAccepted();
   return encodeAsked(api, conversationAskOf(api, request.message!), asked);
+}
+
+async function cancel(
+  api: ApiContext,
+  request: CancelMessageRequest,
+  { caller }: CallInfo,
+): Promise<CancelMessageResponse> {
+  checkCancellation(request);
+  const { receiver, id, client, sender } = request;
+  const from =
+    sender === ""
+      ? { sender: clientNameOf(caller, client) || UNNAMED_CLIENT, isOwn: true }
+      : { sender: sender === ANY_SENDER ? undefined : sender };
+  return { outcome: CANCEL_OUTCOMES[await api.kernel.messages.cancel({ receiver, id, ...from })] };
 }
 
 /** Explains the failure of a late retry whose id the partition does not have. */

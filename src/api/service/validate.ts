@@ -5,11 +5,13 @@ import { escapeAddress, TEXT_FIELDS } from "../../actors/message/index.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { pushAll } from "../../base/collections/long-lists.ts";
 import { CaxtonError, type Finding } from "../../base/errors.ts";
-import type { OutgoingMessage } from "../../gen/caxton/v1/message.ts";
+import type { CancelMessageRequest, OutgoingMessage } from "../../gen/caxton/v1/message.ts";
 
 export const ID_PATTERN = /^[\x21-\x7e]{1,128}$/;
 export const NAME_PATTERN = /^[a-z0-9-]{1,63}$/;
 const CLIENT_PATTERN = /^[^/\p{Cc}]{1,128}$/u;
+const ID_RULE = "must be 1 to 128 printable ASCII characters";
+const CLIENT_RULE = "must be 1 to 128 characters without a slash";
 const PERFORMATIVE_PATTERN = /^[a-z][a-z0-9-]{0,63}$/;
 const MEDIA_TYPE_PATTERN = /^[\w.+-]{1,63}\/[\w.+-]{1,63}(;[\x20-\x7e]{0,63})?$/;
 const TEXT_FIELD_LENGTH_MAX = 256;
@@ -77,6 +79,18 @@ export function checkMessage(
   checkContent(message);
 }
 
+export function checkCancellation({ receiver, id, client, sender }: CancelMessageRequest): void {
+  checkRequired("receiver", receiver);
+  const findings: Finding[] = ID_PATTERN.test(id) ? [] : [{ at: "id", message: ID_RULE }];
+  const [at, name] = sender === "" ? ["client", client] : ["sender", sender];
+  const isActor = sender.includes("/");
+  if (name !== "" && !isActor && !CLIENT_PATTERN.test(name))
+    findings.push({ at, message: CLIENT_RULE });
+  if (client !== "" && sender !== "")
+    findings.push({ at, message: "can't be combined with client" });
+  refuse(findings);
+}
+
 function messageFindings(message: OutgoingMessage): Finding[] {
   const findings: Finding[] = [];
   const expect = (field: string, value: string, pattern: RegExp, text: string): void => {
@@ -87,7 +101,7 @@ function messageFindings(message: OutgoingMessage): Finding[] {
   if (message.receiver === "") {
     findings.push({ at: "message.receiver", message: "is required" });
   }
-  expect("id", message.id, ID_PATTERN, "must be 1 to 128 printable ASCII characters");
+  expect("id", message.id, ID_PATTERN, ID_RULE);
   expect(
     "performative",
     message.performative,
@@ -95,7 +109,7 @@ function messageFindings(message: OutgoingMessage): Finding[] {
     "must be 1 to 64 of a-z, 0-9 and -, a letter first",
   );
   expect("content_type", message.contentType, MEDIA_TYPE_PATTERN, "must be a media type");
-  expect("client", message.client, CLIENT_PATTERN, "must be 1 to 128 characters without a slash");
+  expect("client", message.client, CLIENT_PATTERN, CLIENT_RULE);
   for (const name of TEXT_FIELDS) {
     if (message[name].length > TEXT_FIELD_LENGTH_MAX) {
       const field = name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);

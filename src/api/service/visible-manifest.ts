@@ -9,6 +9,7 @@ const CONTENTS: Readonly<Record<keyof AgentManifest, readonly string[]>> = {
   durability: [],
   reentrant: [],
   expireAfterIdleMs: [],
+  cancelGraceMs: [],
   limits: [],
   attemptsMax: [],
   backoff: [],

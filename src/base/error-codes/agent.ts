@@ -112,6 +112,14 @@ export const AGENT_ERRORS = define({
     text: "The agent handled the message without replying.",
     hint: "Use send for messages that get no reply, or make the agent reply.",
   },
+  MESSAGE_CANCELLED: {
+    grpc: "FAILED_PRECONDITION",
+    http: 409,
+    retryable: false,
+    isFinal: true,
+    text: "The message was cancelled. Its handler may have done a part of its work.",
+    hint: "To start the work again, send a message with a new id.",
+  },
   HANDLER_NEVER_SETTLES: {
     grpc: "ABORTED",
     http: 422,

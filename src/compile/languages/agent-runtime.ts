@@ -9,6 +9,7 @@ import type { Plugin } from "esbuild";
 import { asset, packageFile } from "../../base/assets.ts";
 import { RUNTIME_VARIABLE, runBundler, VECTORS_MODULE } from "../../base/bundling/bundling.ts";
 import { wrapAwaits, WRAPPERS } from "./awaits.ts";
+import { cleanupsIn, needsShields, shieldCleanups } from "./cleanups.ts";
 import { Insertions } from "./insertions.ts";
 import { localeModule } from "./locale-data.ts";
 import { timeZoneModule } from "./time-zones.ts";
@@ -41,38 +42,38 @@ export async function withRuntime(
   const [comment = "", map = ""] = SOURCE_MAP.exec(bundle) ?? [];
   const code = bundle.slice(0, bundle.length - comment.length);
   const globals = webGlobalsOf(code);
-  const hasOwners = globals.some((file) => /\/(fetch|abort)\.ts$/.test(file));
+  const program = parsed(code);
+  const cleanups = program === undefined ? [] : cleanupsIn(program, code);
+  const hasOwners =
+    globals.some((file) => /\/(fetch|abort)\.ts$/.test(file)) || needsShields(code, cleanups);
   const runtime = (await runtimeFor(code, globals, hasOwners)) + (hasOwners ? WRAPPERS : "");
   const sourceMap = readSourceMap(map);
   const { sources, mappings } = sourceMap;
   const shift = ";".repeat(runtime.split("\n").length - 1);
+  const insertions = new Insertions(code);
+  if (program !== undefined) {
+    if (hasOwners) {
+      shieldCleanups(cleanups, insertions);
+      wrapAwaits(program, insertions);
+    }
+    // An agent with `exportState` keeps the bundler's function names: its exported state may contain them, and the node can't check that.
+    const restoresNames = !keepsBundlerNames && !/^ +exportState: \(\) => /m.test(code);
+    declareVariables(program, insertions, sourceMap, restoresNames);
+  }
   return {
     bundle: code,
-    program: Buffer.from(`${runtime}${connected(code, sourceMap, hasOwners, keepsBundlerNames)}\n`),
+    program: Buffer.from(`${runtime}${insertions.apply()}\n`),
     sourceMap: JSON.stringify({ version: 3, sources, names: [], mappings: shift + mappings }),
   };
 }
 
-/** Instruments the bundle with calls that let the runtime track its awaits and access its variables. */
-function connected(
-  code: string,
-  sourceMap: MapOfBundle,
-  hasOwners: boolean,
-  keepsBundlerNames: boolean,
-): string {
-  let program: Program;
+function parsed(code: string): Program | undefined {
   try {
-    program = parse(code, { ecmaVersion: "latest" });
+    return parse(code, { ecmaVersion: "latest" });
   } catch {
     // QuickJS reports the error when it compiles the program.
-    return code;
+    return undefined;
   }
-  const insertions = new Insertions(code);
-  if (hasOwners) wrapAwaits(program, insertions);
-  // An agent with `exportState` keeps the bundler's function names: its exported state may contain them, and the node can't check that.
-  const restoresNames = !keepsBundlerNames && !/^ +exportState: \(\) => /m.test(code);
-  declareVariables(program, insertions, sourceMap, restoresNames);
-  return insertions.apply();
 }
 
 /** Decodes the bundle's inline source map. Returns an empty map if the bundle has none or an invalid one. */
@@ -93,7 +94,7 @@ function readSourceMap(base64: string): MapOfBundle {
   }
 }
 
-/** `hasOwners` is true if the program uses globals such as `fetch`, for which the runtime must track the handler that is running. */
+/** `hasOwners` is true if the program uses shields, or globals such as `fetch`, for which the runtime must track the handler that is running. */
 function runtimeFor(code: string, files: readonly string[], hasOwners: boolean): Promise<string> {
   const globals = files.map((file) => `import "${file}";`);
   // Loads owners.ts first, because it replaces `Promise.prototype.then`. If the streams package loaded earlier, it would keep using the original.

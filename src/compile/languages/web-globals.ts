@@ -50,9 +50,8 @@ export function webGlobalsOf(program: string): string[] {
   if (words.has("fetch") && program.includes(".clone()")) words.add("ReadableStream");
   // `ctx.resume(id)` returns a Response.
   if (/\.resume\([^)]/.test(program)) words.add("Response");
-  // `request.signal` needs AbortController, even if the program does not name that class.
-  if ((words.has("fetch") || words.has("Request")) && words.has("signal"))
-    words.add("AbortController");
+  // `ctx.signal` and `request.signal` need AbortController, even if the program does not name that class.
+  if (words.has("signal")) words.add("AbortController");
   if (/\bRegExp\.\$\d/.test(program)) words.add("lastMatch");
   return Object.entries(MODULES)
     .filter(([, names]) => names.some((name) => words.has(name)))

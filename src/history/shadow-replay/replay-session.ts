@@ -7,7 +7,12 @@
  */
 import { wayBetween } from "../../actors/agent/index.ts";
 import type { TrialCode } from "../../compile/index.ts";
-import { encodeEnvelope, envelopeFlags, FLAG_CANCEL } from "../../actors/message/index.ts";
+import {
+  encodeEnvelope,
+  envelopeFlags,
+  FLAG_CANCEL,
+  isCancellationNotice,
+} from "../../actors/message/index.ts";
 import type { MemoryImage } from "../../actors/wasm/index.ts";
 import {
   CarryFailure,
@@ -178,7 +183,8 @@ export class ReplaySession {
       if (this.#matches.has(key)) return undefined;
       return "the input belongs to a timer or a call from before the start, which the new code does not have";
     }
-    const isCancel = (envelopeFlags(envelope, 0) & FLAG_CANCEL) !== 0;
+    const isCancel =
+      (envelopeFlags(envelope, 0) & FLAG_CANCEL) !== 0 || isCancellationNotice(envelope, 0);
     if (isCancel || actor.handlers.size === 0 || actor.revision.manifest.reentrant)
       return undefined;
     return "a handler of the new code still waits, and the log has no answer for it";

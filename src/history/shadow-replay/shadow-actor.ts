@@ -9,6 +9,7 @@ import {
   ActorFlags,
   FlagTest,
   type Handler,
+  newAsk,
   PendingMessage,
   replayedHandler,
   replayHandlers,
@@ -111,7 +112,7 @@ export class ShadowActor {
     // Adds a placeholder timer or ask to the actor. Host calls only count these, to enforce the agent's limits.
     if (timer !== undefined)
       actor.timers.set(id, { id, actor, rootSeq, ...timer, payload: NO_BYTES });
-    else actor.asks.set(Number(id), { number: Number(id), actor, rootSeq, deadlineMs: Infinity });
+    else actor.asks.set(Number(id), newAsk(Number(id), actor, rootSeq, Infinity));
   }
 
   end(): void {

@@ -34,6 +34,8 @@ import {
   FLAG_FAILURE,
   FLAG_REPLY,
   FLAG_TIMER,
+  isCancellationNotice,
+  SHIELD_HEADER,
   keyedEffect,
   type Message,
   plainAddress,
@@ -86,6 +88,7 @@ export function waitKeyOf(envelope: Buffer): string | undefined {
   const flags = envelopeFlags(envelope, 0);
   const id = envelope.readBigUInt64LE(AT_CORRELATION);
   if ((flags & FLAG_TIMER) !== 0) return timerKey(id);
+  if (isCancellationNotice(envelope, 0)) return undefined;
   return (flags & (FLAG_REPLY | FLAG_FAILURE)) === 0 ? undefined : askKey(id);
 }
 
@@ -199,7 +202,7 @@ function messageText(message: Message, performative: string): string {
   const usual: Record<string, unknown> = { performative, contentType };
   const lines = [
     ...Object.entries(fields).filter(([name, value]) => usual[name] !== value),
-    ...Object.entries(headers).filter(([name]) => name !== "traceparent"),
+    ...Object.entries(headers).filter(([name]) => name !== "traceparent" && name !== SHIELD_HEADER),
   ].map(([name, value]) => `${name}: ${String(value)}\n`.replace(EVENT_TOKEN, "TOKEN"));
   return `${lines.join("")}${lines.length > 0 ? "\n" : ""}${text}`;
 }
@@ -220,6 +223,7 @@ function textOf(bytes: Buffer): string {
 export function inputText(envelope: Buffer): string {
   const flags = envelopeFlags(envelope, 0);
   if ((flags & FLAG_CANCEL) !== 0) return "the end of a handler";
+  if (isCancellationNotice(envelope, 0)) return "the cancellation of a handler";
   if ((flags & FLAG_TIMER) !== 0) return "a timer";
   const { id, sender, content, headers } = decodeMessage(envelope, 0);
   const route = ["http-method", "http-path"].flatMap((name) => headers[name] ?? []);

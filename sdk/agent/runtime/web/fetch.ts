@@ -11,6 +11,7 @@ import {
   REST_HEADER,
   URL_HEADER,
 } from "../../../../src/actors/message/http-parts.ts";
+import { refusalOfGlobal } from "../cancellation.ts";
 import { type Handler, running, tellNode } from "../handlers.ts";
 import { Body, signals } from "./body.ts";
 import { define } from "./define.ts";
@@ -163,6 +164,8 @@ async function call(handler: Handler, input: unknown, options?: RequestOptions):
   const { method, redirect } = request;
   const signal = signalOf(request);
   signal?.throwIfAborted();
+  const refusal = refusalOfGlobal();
+  if (refusal !== undefined) throw refusal;
   if (signal !== null) signals.set(request, signal);
   const url = request.url.split("#", 1)[0]!;
   // A longer name is no host, and no address either, which would end the whole turn.

@@ -11,15 +11,17 @@ import {
   REPEAT_HEADER,
   REST_HEADER,
 } from "../../../../src/actors/message/http-parts.ts";
-import { AskError } from "../ask-error.ts";
+import { AskError, Cancellation } from "../ask-error.ts";
+import { isShielded, onCancel } from "../cancellation.ts";
 import { draftOf } from "../draft.ts";
 import {
   ask,
   atEnd,
-  chain,
+  chainHandler,
   type Handler,
   HandlerEnded,
   requireAlive,
+  SHIELDED,
   tellNode,
 } from "../handlers.ts";
 import { host } from "../host.ts";
@@ -121,6 +123,7 @@ function isBroken(error: unknown): boolean {
 export class Call {
   readonly handler: Handler;
   readonly signal: AbortSignal | null;
+  readonly isShielded = isShielded();
   readonly #address: string;
   /** True if the calling code outlives its own handler, such as the worker of a queue. It goes on if `handler` fails. */
   readonly #isOfWorker: boolean;
@@ -138,7 +141,7 @@ export class Call {
     this.handler = handler;
     this.signal = signal;
     this.#address = `caxton/http/${server}`;
-    this.#isOfWorker = [handler, chain.owner].some((one) => one?.outcome.kind === "ended");
+    this.#isOfWorker = [handler, chainHandler()].some((one) => one.outcome.kind === "ended");
   }
 
   /** Resolves with the first message of the response. */
@@ -178,12 +181,13 @@ export class Call {
 
   /** Sends a message to the node, as an ask of `handler`. Resolves with the answer. */
   async send(content: string | Uint8Array, handler = this.handler): Promise<HttpMessage> {
+    if (!this.isShielded && handler.cancellation !== undefined) throw handler.cancellation.error;
     try {
       // The node limits the time. A longer limit here lets a request wait while no node runs.
       const { reply } = ask(
         handler,
         this.#address,
-        draftOf(content, REQUEST),
+        draftOf(content, REQUEST, this.isShielded ? SHIELDED : undefined),
         Infinity,
         this.signal,
       );
@@ -191,7 +195,8 @@ export class Call {
     } catch (thrown) {
       const isCut = this.#isOfWorker && thrown instanceof HandlerEnded;
       const error = isCut ? new AskError("OUTCOME_UNKNOWN", CALL_ENDED, "") : thrown;
-      if (!(error instanceof AskError) || error instanceof HandlerEnded) throw error;
+      const isOfHandler = error instanceof HandlerEnded || error instanceof Cancellation;
+      if (!(error instanceof AskError) || isOfHandler) throw error;
       if (isInterrupted(error)) showCodeInWrappers();
       throw Object.assign(new TypeError(error.message, { cause: error }), { code: error.code });
     }
@@ -245,11 +250,13 @@ export class LongBody {
   /** URL of what follows. Undefined at the end. */
   #rest: string | undefined;
   #controller: ReadableStreamDefaultController<Uint8Array> | undefined;
+  #failure: Error | undefined;
 
   constructor({ body, own }: HttpMessage, call: Call) {
     this.#call = call;
     this.#part = body.slice();
     this.#rest = own[REST_HEADER];
+    if (!call.isShielded) onCancel(call.handler, this.#fail);
     if (call.signal === null) return;
     call.signal.addEventListener("abort", this.#abort);
     // Otherwise a body that nobody reads would keep the timer of the signal. Later reads check the signal themselves.
@@ -306,6 +313,7 @@ export class LongBody {
       this.#end();
       throw call.signal.reason;
     }
+    if (this.#failure !== undefined) throw this.#failure;
     while (this.#part.length === 0 && this.#rest !== undefined) {
       const { body, own } = await call
         .send(`GET ${this.#rest} HTTP/1.1\r\n${headers}\r\n`, handler)
@@ -320,7 +328,7 @@ export class LongBody {
     }
     const part = this.#part;
     this.#part = new Uint8Array();
-    if (part.length === 0) this.#unlisten();
+    if (part.length === 0) this.#close();
     return part;
   }
 
@@ -329,6 +337,19 @@ export class LongBody {
     this.#end();
   };
 
+  /** Called when the handler is cancelled. A body that has arrived whole can still be read. */
+  readonly #fail = (error: Error): void => {
+    if (this.#rest === undefined) return;
+    this.#failure = error;
+    this.#controller?.error(error);
+    this.#end();
+  };
+
+  #close(): void {
+    this.#unlisten();
+    this.#call.handler.onCancel?.delete(this.#fail);
+  }
+
   readonly #unlisten = (): void => {
     this.#call.signal?.removeEventListener("abort", this.#abort);
     atEnd(this.#call.handler).delete(this.#unlisten);
@@ -336,7 +357,7 @@ export class LongBody {
 
   /** Has the node close the connection. */
   #end(): void {
-    this.#unlisten();
+    this.#close();
     if (this.#rest !== undefined) tellNode(this.#call.handler, `DELETE ${this.#rest}`);
     this.#rest = undefined;
   }

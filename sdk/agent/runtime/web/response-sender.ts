@@ -12,6 +12,7 @@ import {
   PART_BYTES_HEADER,
 } from "../../../../src/actors/message/large-bodies.ts";
 import { CALL_URL } from "../../../../src/actors/message/http-parts.ts";
+import { onCancel } from "../cancellation.ts";
 import { draftOf } from "../draft.ts";
 import {
   ask,
@@ -90,6 +91,9 @@ export class ResponseSender {
 
   async #stream(content: Uint8Array | ChunkReader): Promise<void> {
     const isBytes = content instanceof Uint8Array;
+    // A Response that a handler returns after its cancellation is its answer to that.
+    if (this.#handler.cancellation === undefined)
+      onCancel(this.#handler, (error) => this.#end({ error }));
     try {
       await (isBytes ? this.#add(content) : this.#read(content));
     } catch (error) {

@@ -1,5 +1,6 @@
 /** Makes a program the host of a web application: a route's message becomes a Request, and a Response becomes the reply. */
 import type { Context } from "caxton";
+import { onCancel } from "../cancellation.ts";
 import type { Handler } from "../handlers.ts";
 import { type App, web } from "../requests.ts";
 import { OwnBytes, takeContent } from "./body.ts";
@@ -38,7 +39,10 @@ function requestOf(handler: Handler): Request {
   if (hasBody) values.set("content-length", [String(content.length)]);
   // Only programs that name a signal have the class.
   const controller = typeof AbortController === "function" ? new AbortController() : undefined;
-  if (controller !== undefined) controllers.set(handler, controller);
+  if (controller !== undefined) {
+    controllers.set(handler, controller);
+    onCancel(handler, (error) => controller.abort(error));
+  }
   const query = sent["http-query"] ? `?${sent["http-query"]}` : "";
   return new Request(`${origin}${sent["http-path"] ?? "/"}${query}`, {
     method,

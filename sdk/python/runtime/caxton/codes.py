@@ -6,6 +6,10 @@ FAILURE = 4
 TIMER = 8
 CANCEL = 32
 
+NOTICE_CORRELATION = 0
+SHIELD_HEADER = "caxton-shield"
+CANCEL_HEADER = "caxton-cancel"
+
 INFORM = 0
 REQUEST = 1
 # fmt: off

@@ -12,6 +12,7 @@ from . import codes, handlers
 from .address import escaped, plain
 from .draft import draft, encoded
 from .http import Response, fetch
+from .shields import Shield
 
 _ASK_TIMEOUT = 30.0
 # Start of the keys under which web/rooms.py keeps the open sockets.
@@ -126,8 +127,15 @@ class Context:
         handlers.require_alive(self._handler)
         _caxton.send(draft(escaped(to), content, codes.INFORM, options))
 
-    def ask(self, to: str, content, *, timeout: float | None = _ASK_TIMEOUT, **options) -> asyncio.Future:
-        return handlers.ask(self._handler, escaped(to), content, timeout, options)[1]
+    def ask(self, to: str, content, *, timeout: float | None = _ASK_TIMEOUT, cancel: bool = False, **options) -> asyncio.Future:
+        return handlers.ask(self._handler, escaped(to), content, timeout, options, cancel)[1]
+
+    @property
+    def cancelled(self) -> bool:
+        return self._handler.is_cancelled
+
+    def shield(self) -> Shield:
+        return Shield()
 
     def event(self, name: str, *, timeout: float | None) -> Event:
         number, message = handlers.ask(self._handler, escaped(f"caxton/event/{name}"), "", timeout)

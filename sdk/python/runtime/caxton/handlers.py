@@ -21,19 +21,22 @@ from .errors import AskError, HandlerEnded, call_ended
 from .failure import how_failed, release_reserve
 from .http import Response
 from .loop import Loop, milliseconds
+from .shields import is_shielded
 
 DONE, OPEN = 0, 1
 _ALL_HANDLERS = 0
+_CANCELLED_CODE = "MESSAGE_CANCELLED"
 
 
 class Handler:
-    __slots__ = ("failed", "is_of_app", "message", "number", "replied", "resumed", "task")
+    __slots__ = ("failed", "is_cancelled", "is_of_app", "message", "number", "replied", "resumed", "task")
 
     def __init__(self, message=None):
         self.message = message
         # None after the host knows that the handler has ended.
         self.task = None
         self.failed = False
+        self.is_cancelled = False
         # The number that the host has given to the handler, 0 until a turn ends while it is open.
         self.number = 0
         self.replied = False
@@ -49,6 +52,9 @@ _asks: dict[int, tuple[Handler, asyncio.Future]] = {}
 # The calls of tasks that go on if the handler of the call fails.
 _calls_of_workers: weakref.WeakSet[asyncio.Future] = weakref.WeakSet()
 _lost_events: set[int] = set()
+_shielded_asks: set[int] = set()
+# The cancelled handlers whose tasks are not cancelled yet, because shielded code is waiting.
+_to_stop: dict[Handler, None] = {}
 _own = Handler()
 # The handler to which the host assigns the next effects.
 _acting = _own
@@ -79,7 +85,7 @@ def act_for(handler: Handler) -> None:
         return
     if not _caxton.act_for(_caxton.own_handler() if following is _own else following.number):
         # The host has ended the handler, but the message that reports this was abandoned.
-        _cancel(handler)
+        _fail(handler)
         raise HandlerEnded
     _acting = following
 
@@ -130,7 +136,12 @@ def _end_lost_events() -> None:
 
 
 def ask(
-    handler: Handler, receiver: bytes, content: object, timeout: float | None, options: dict | None = None
+    handler: Handler,
+    receiver: bytes,
+    content: object,
+    timeout: float | None,
+    options: dict | None = None,
+    cancels_receiver: bool = False,
 ) -> tuple[int, asyncio.Future]:
     """Sends an ask. Returns its number and the future reply. Without a timeout, it waits as long as it takes.
 
@@ -139,7 +150,16 @@ def ask(
     act_for(handler)
     if timeout is None:
         timeout = math.inf
+    shielded = is_shielded()
+    # The host ends only the asks that a handler has sent before it learned of its cancellation.
+    if cancels_receiver or (handler.is_cancelled and not shielded):
+        options = _with_header(options, codes.CANCEL_HEADER)
+    if shielded:
+        options = _with_header(options, codes.SHIELD_HEADER)
     number = _caxton.ask(draft(receiver, content, codes.REQUEST, options), milliseconds(timeout) or -1)
+    if shielded:
+        _shielded_asks.intersection_update(_asks)
+        _shielded_asks.add(number)
     future = _EventFuture(number) if receiver.startswith(b"caxton/event/") else loop.create_future()
     _asks[number] = (_acting, future)
     if _running.get(None) is not _acting and receiver.startswith(b"caxton/http/"):
@@ -153,10 +173,16 @@ def ask(
     return number, future
 
 
+def _with_header(options: dict | None, name: str) -> dict:
+    options = options or {}
+    return {**options, "headers": {**(options.get("headers") or {}), name: "yes"}}
+
+
 def tell_node(handler: Handler, line: str) -> None:
     """Sends a request that the node answers itself (see src/actors/message/http-parts.ts), and ignores the answer."""
     if not handler.failed:
-        number, _ = ask(handler, b"caxton/http/node", f"{line} HTTP/1.1\r\n\r\n".encode(), None)
+        request = f"{line} HTTP/1.1\r\n\r\n".encode()
+        number, _ = ask(handler, b"caxton/http/node", request, None, _with_header(None, codes.SHIELD_HEADER))
         del _asks[number]
 
 
@@ -213,10 +239,15 @@ def start_task(handler: Handler, coroutine: Coroutine) -> asyncio.Task:
 
 def answered(message, number: int, is_failure: bool) -> None:
     _go_on()
-    _, future = _asks.pop(number, (None, None))
+    if number == codes.NOTICE_CORRELATION and _own.task is not None:
+        _own.is_cancelled = True
+        _to_stop[_own] = None
+    asker, future = _asks.pop(number, (None, None))
     if future is None or future.done():
         return
-    if is_failure:
+    if is_failure and asker.is_cancelled and message._error_code == _CANCELLED_CODE:
+        future.cancel()
+    elif is_failure:
         error = AskError(message._error_code, message.text)
         if (facts := message.headers.get("caxton-failure")) is not None:
             error._facts = tuple(facts.split())
@@ -235,15 +266,15 @@ def fired(number: int) -> None:
     loop.fire(number)
 
 
-def cancelled(number: int) -> None:
+def ended_by_host(number: int) -> None:
     """The host has ended one handler or all of them. Other handlers that wait for the same things continue."""
     _enter(Handler())
     for handler in [*_open.values()]:
         if number in (_ALL_HANDLERS, handler.number):
-            _cancel(handler)
+            _fail(handler)
 
 
-def _cancel(handler):
+def _fail(handler):
     _open.pop(handler.number, None)
     handler.task = None
     handler.failed = True
@@ -254,16 +285,35 @@ def _cancel(handler):
                 future.set_exception(call_ended() if future in _calls_of_workers else HandlerEnded())
                 # Marks it as seen: otherwise asyncio logs it.
                 future.exception()
-    for task in asyncio.all_tasks(loop):
-        if task.get_context().get(_running) is handler:
-            task.cancel()
+    for task in _tasks_of(handler):
+        task.cancel()
     loop.set_again(handler)
+
+
+def _tasks_of(handler: Handler) -> list[asyncio.Task]:
+    return [task for task in asyncio.all_tasks(loop) if task.get_context().get(_running) is handler]
+
+
+def _stop_cancelled() -> None:
+    """Cancels the tasks of each cancelled handler once, as soon as none of its shielded code waits."""
+    for handler in [*_to_stop]:
+        is_waiting = any(asker is handler and number in _shielded_asks for number, (asker, _) in _asks.items())
+        if not handler.failed and (is_waiting or loop.has_shielded_timer(handler)):
+            continue
+        del _to_stop[handler]
+        # Oldest first, because a task passes its cancellation on to those that it awaits. A second one would cut their cleanup short.
+        for task in sorted(_tasks_of(handler), key=lambda task: (task is not handler.task, len(task.get_name()), task.get_name())):
+            if task.cancelling() == 0:
+                task.cancel()
+                loop.run_ready()
 
 
 def run() -> int:
     """Runs the turn's code until all of it waits or has ended. Returns OPEN if the turn's handler waits."""
     while True:
         loop.run_ready()
+        if _to_stop:
+            _stop_cancelled()
         if _lost_events:
             _end_lost_events()
         result = _finish()
@@ -284,13 +334,22 @@ def _finish():
         _open[_own.number] = _own
         return OPEN
     # Raises the exception of a handler that has failed. That fails the turn.
-    _reply_with(_own, _own.task.result())
+    _reply_with_result(_own)
     _own.task = None
     _open.pop(_own.number, None)
     return DONE
 
 
-def _reply_with(handler, value):
+def _reply_with_result(handler):
+    try:
+        value = handler.task.result()
+    except (Exception, asyncio.CancelledError) as error:
+        if not handler.is_cancelled:
+            raise
+        # The turn must not fail, which would undo its compensation. The host answers the sender.
+        if not isinstance(error, asyncio.CancelledError):
+            logging.getLogger("caxton").error("a cancelled handler failed: %s", how_failed(error)[1].decode())
+        return
     if handler.message is not None and handler.message.wants_reply and not handler.replied:
         reply(handler, "" if value is None else value)
 
@@ -300,7 +359,7 @@ def _finish_other(handler):
     global _acting
     how, reason = 0, b""
     try:
-        _reply_with(handler, handler.task.result())
+        _reply_with_result(handler)
     except (Exception, asyncio.CancelledError) as error:
         how, reason = how_failed(error)
         logging.getLogger("caxton").error("a handler failed: %s", reason.decode())
@@ -310,7 +369,7 @@ def _finish_other(handler):
         return
     _caxton.end_handler(handler.number, how, reason)
     if how:
-        _cancel(handler)
+        _fail(handler)
     else:
         _open.pop(handler.number, None)
         handler.task = None

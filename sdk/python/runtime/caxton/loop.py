@@ -8,6 +8,8 @@ from collections import deque
 
 import _caxton
 
+from .shields import context_of_task, is_shielded
+
 # The longest delay that the host keeps exactly, some 285,000 years.
 _MS_MAX = 2**53
 
@@ -17,7 +19,7 @@ def milliseconds(seconds: float) -> int:
 
 
 class _Timer(events.TimerHandle):
-    __slots__ = ("number", "owner", "setter")
+    __slots__ = ("is_shielded", "number", "owner", "setter")
 
     def cancel(self):
         super().cancel()
@@ -76,8 +78,12 @@ class Loop(asyncio.AbstractEventLoop):
     def call_later(self, delay, callback, *args, context=None):
         # Does not read the clock, because a turn that read it is retried after a failure.
         timer = _Timer(delay, callback, args, self, context)
+        timer.is_shielded = is_shielded()
         self._set(timer)
         return timer
+
+    def has_shielded_timer(self, handler) -> bool:
+        return any(timer.is_shielded and timer.setter is handler for timer in self._timers.values())
 
     def _set(self, timer):
         timer.owner, timer.setter = self._own_timer(timer.get_context())
@@ -110,7 +116,7 @@ class Loop(asyncio.AbstractEventLoop):
         return asyncio.Future(loop=self)
 
     def create_task(self, coro, *, name=None, context=None, **options):
-        return asyncio.Task(coro, loop=self, name=name, context=context)
+        return asyncio.Task(coro, loop=self, name=name, context=context_of_task() if context is None else context)
 
     def get_task_factory(self):
         return None

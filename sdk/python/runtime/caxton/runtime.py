@@ -96,7 +96,7 @@ def _deliver(data):
     if flags & (codes.REPLY | codes.FAILURE | codes.TIMER | codes.CANCEL):
         number = int.from_bytes(data[24:32], "little")
         if flags & codes.CANCEL:
-            handlers.cancelled(number)
+            handlers.ended_by_host(number)
         elif flags & codes.TIMER:
             handlers.fired(number)
         else:

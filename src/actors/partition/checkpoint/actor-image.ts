@@ -17,6 +17,7 @@ const IMAGE_MAGIC = 0x32415843; // "CXA2"
 /** Images of the release 4974169, whose handlers have no position in the log. */
 const OLDER_IMAGE_MAGIC = 0x31415843; // "CXA1"
 const CHECKED_FROM = 8;
+const [HANDLER_REPLIED, HANDLER_CANCELLED] = [1, 2];
 
 export function writeActorImage(writer: BinaryWriter, actor: Actor, memory: Uint8Array): void {
   const from = writer.length;
@@ -74,12 +75,12 @@ export function writeTimers(writer: BinaryWriter, timers: Iterable<StoredTimer>)
 
 export function writeHandlers(
   writer: BinaryWriter,
-  handlers: Iterable<Pick<Handler, "root" | "replied">>,
+  handlers: Iterable<Pick<Handler, "root" | "replied"> & { readonly isCancelled?: boolean }>,
 ): void {
-  writer.list(handlers, ({ root, replied }) => {
+  writer.list(handlers, ({ root, replied, isCancelled }) => {
     writer.f64(root.seq);
     writer.u32(root.flags);
-    writer.u8(replied ? 1 : 0);
+    writer.u8((replied ? HANDLER_REPLIED : 0) | (isCancelled ? HANDLER_CANCELLED : 0));
     writer.f64(root.logPosition);
     writer.constantBlock(root.envelope);
   });
@@ -87,10 +88,13 @@ export function writeHandlers(
 
 export function readHandlers(reader: BinaryReader, hasPositions = true): Map<number, Handler> {
   const handlers = reader.list(() => {
-    const [seq, flags, replied] = [reader.f64(), reader.u32(), reader.u8() === 1];
+    const [seq, flags, bits] = [reader.f64(), reader.u32(), reader.u8()];
     const logPosition = hasPositions ? reader.f64() : TRIMMED_POSITION;
     const envelope = Buffer.from(reader.block());
-    return Handler.restored({ seq, flags, logPosition, envelope }, replied);
+    const root = { seq, flags, logPosition, envelope };
+    const handler = Handler.restored(root, (bits & HANDLER_REPLIED) !== 0);
+    handler.isCancelled = (bits & HANDLER_CANCELLED) !== 0;
+    return handler;
   });
   return new Map(handlers.map((handler) => [handler.rootSeq, handler]));
 }

@@ -21,6 +21,7 @@ import {
   REQUEST_MAY_HAVE_LEFT,
 } from "./checkpoint-writer.ts";
 import type { PartitionLogEnd } from "../frames/frame-pipeline.ts";
+import { readAskCancellation, readOwedRequests } from "../state/ask-cancellation.ts";
 import { placeIn } from "../state/client-message.ts";
 import type { ClientOutcome } from "../state/client-ids.ts";
 import type { Pack } from "../state/image-packs.ts";
@@ -36,7 +37,8 @@ import { readFlags } from "./flag-checkpoint.ts";
 /**
  * Oldest version that this version reads. Version 4 has no HTTP requests, version 5 has no schedules, version 6 has no
  * short requests, version 7 has no cluster version, version 8 has no rollouts, pins, restore points and flags,
- * version 9 has no namespaces, version 10 has no settings and receipts, version 11 has no sleepers, and version 12 has no partial contents.
+ * version 9 has no namespaces, version 10 has no settings and receipts, version 11 has no sleepers, version 12 has no partial contents,
+ * and version 13 has no cancellations.
  */
 export const VERSION_MIN = 4;
 
@@ -74,6 +76,7 @@ class CheckpointReader {
     if (this.version >= 12) this.checkCount(reader.u32());
     if (this.version >= 12) readSleepers(reader, state, agents, () => this.readRevision());
     if (this.version >= 13) state.contents.read(reader);
+    if (this.version >= 14) readOwedRequests(reader, state.owedRequests);
     if (this.version >= 11 && !reader.isAtEnd) this.receipts();
     reader.end();
     return log;
@@ -270,7 +273,8 @@ class CheckpointReader {
       };
     };
     const request = this.version < 5 ? undefined : reader.option(readRequest);
-    this.state.addAsk(number, actor, rootSeq, deadlineMs, request);
+    const ask = this.state.addAsk(number, actor, rootSeq, deadlineMs, request);
+    if (this.version >= 14) readAskCancellation(reader, ask);
   }
 
   private rest(): void {

@@ -6,6 +6,7 @@ import { type ClusterFeature, supports } from "../../../base/cluster-version.ts"
 import { writeSleepers } from "../sleep/sleep-checkpoint.ts";
 import type { Actor, ActorPhase } from "../state/actor.ts";
 import type { AgentShare } from "../state/agent-share.ts";
+import { writeAskCancellation, writeOwedRequests } from "../state/ask-cancellation.ts";
 import { sleeperPacksOf } from "../state/sleepers.ts";
 import { writeHandlers, writeMessage, writePages, writeState, writeTimers } from "./actor-image.ts";
 import type { ClientEntry } from "../state/client-ids.ts";
@@ -21,11 +22,12 @@ import { isFull } from "../state/webhook-receipts.ts";
 import { writeFlags } from "./flag-checkpoint.ts";
 
 export const CHECKPOINT_MAGIC = 0x31504b43; // "CKP1"
-export const CHECKPOINT_VERSION = 13;
+export const CHECKPOINT_VERSION = 14;
 
 /** The checkpoint version for each cluster feature, newest first. With none of them, the version is 7 if an actor has a short request, else 6. */
 const VERSIONS = [
-  ["largeContents", CHECKPOINT_VERSION],
+  ["cancellation", CHECKPOINT_VERSION],
+  ["largeContents", 13],
   ["sleepers", 12],
   ["loggedLimits", 11],
   ["namespaces", 10],
@@ -145,6 +147,7 @@ class CheckpointWriter {
           writer.u8((mayHaveLeft ? REQUEST_MAY_HAVE_LEFT : 0) | (isShort ? REQUEST_IS_SHORT : 0));
           writer.constantBlock(envelope);
         });
+        if (this.has("cancellation")) writeAskCancellation(writer, ask);
       },
     );
     this.rest();
@@ -155,6 +158,7 @@ class CheckpointWriter {
       writeSleepers(writer, state.sleepers, agents, (of) => this.revision(of));
     }
     if (this.has("largeContents")) state.contents.write(writer);
+    if (this.has("cancellation")) writeOwedRequests(writer, state.owedRequests);
     if (this.has("webhookReceipts")) this.receipts();
     const { logFloor, oldestTurn, revisions } = this;
     return { content: writer.content(), logFloor, packs: this.packs, oldestTurn, revisions };

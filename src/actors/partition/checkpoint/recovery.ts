@@ -54,9 +54,10 @@ import { type Replacement, ReplacementParts } from "../replacement/replacement.t
 import { UPGRADE_FAILURE } from "../turns/upgrades.ts";
 import { type Delivery, type PartitionIdentity, PartitionState } from "../state/partition-state.ts";
 import { applyEffects } from "../turns/turn-effects.ts";
+import { isCancellationRequest } from "../../message/cancellation.ts";
 import { isPart, isStub } from "../../message/content-parts.ts";
 import { FLAG_CLIENT } from "../../message/envelope-codes.ts";
-import { envelopeFlags, receiverHash } from "../../message/envelope.ts";
+import { AT_CORRELATION, envelopeFlags, receiverHash } from "../../message/envelope.ts";
 import { EFFECT_AT_FLAGS, EFFECT_UNNUMBERED } from "../../message/effects.ts";
 import { type IndexedTurn, logPosition } from "../state/turn-index.ts";
 import { type Located, SkippedRetries } from "./skipped-retries.ts";
@@ -373,6 +374,8 @@ export class PartitionRecovery implements EntryVisitor {
     }
     const { deliveries } = applyControl(state, control, this.revision);
     for (const delivery of deliveries) this.remember(delivery);
+    if (control.kind !== "cancel") return;
+    for (const seq of [control.message, control.request]) this.located.delete(seq ?? 0);
   }
 
   private compare({ digest, ...bounds }: Extract<Control, { kind: "digest" }>): void {
@@ -389,6 +392,8 @@ export class PartitionRecovery implements EntryVisitor {
   systemSend(sendNo: number, frame: Buffer, offset: number, length: number): void {
     this.state.nextSendNo = Math.max(this.state.nextSendNo, sendNo + 1);
     const { contents } = this.state;
+    if (isCancellationRequest(envelopeFlags(frame, offset)))
+      this.state.owedRequests.delete(Number(frame.readBigUInt64LE(offset + AT_CORRELATION)));
     if (isPart(frame, offset)) contents.sent(frame, offset, this.position(offset));
     // A part of a streamed reply to a client is not routed to a partition. Only the subscribers of the log get it.
     if ((envelopeFlags(frame, offset) & FLAG_CLIENT) !== 0) return;

@@ -5,6 +5,7 @@ import { PAGE_BYTES } from "../../../base/quantities/units.ts";
 import { plainAddress } from "../../message/address.ts";
 import { FLAG_REPLY, FLAG_WANTS_REPLY } from "../../message/envelope-codes.ts";
 import { envelopeFlags, envelopeParts, receiverOf } from "../../message/envelope.ts";
+import { isCancelledAhead } from "../cancel/apply-cancel.ts";
 import { damageAt, receiverAt } from "../mail/over-quota.ts";
 import type { AgentShare } from "../state/agent-share.ts";
 import { unavailabilityOf } from "../state/availability.ts";
@@ -123,11 +124,16 @@ export function refusalOf(
     isSend: mayGrow,
   });
   if (shortage !== undefined) return shortage;
-  if (isRemembered && !hasSpaceForId(state, share, processor.clock.servedMs())) {
-    const reason = `${state.clients.size} client message ids are remembered, with their replies.`;
-    return { code: "DEDUP_WINDOW_FULL", reason };
-  }
-  return undefined;
+  return isRemembered ? idSpaceRefusal(processor, share) : undefined;
+}
+
+export function idSpaceRefusal(
+  { state, clock }: PartitionProcessor,
+  share: AgentShare,
+): Refusal | undefined {
+  if (hasSpaceForId(state, share, clock.servedMs())) return undefined;
+  const reason = `${state.clients.size} client message ids are remembered, with their replies.`;
+  return { code: "DEDUP_WINDOW_FULL", reason };
 }
 
 /** Whether another client id can be stored. One namespace can't use up the last of the space while other namespaces have agents. */
@@ -153,6 +159,8 @@ export const SUPERSEDED: Refusal = {
  * repeat of `first`.
  */
 export function reuseOf(first: ClientMessage, again: ClientMessage): Refusal | undefined {
+  if (isCancelledAhead(first))
+    return { code: "MESSAGE_CANCELLED", reason: "The message was cancelled before it arrived." };
   const code = "MESSAGE_ID_REUSED";
   if (first.wantsReply !== again.wantsReply) {
     const reason = first.wantsReply

@@ -6,6 +6,7 @@
  */
 import { SOURCE_SYSTEM } from "../../../storage/frame-codec.ts";
 import { agentOf, hashAddressText, namespaceOf } from "../../message/address.ts";
+import { CANCELLED, FLAG_CANCELLATION } from "../../message/cancellation.ts";
 import {
   FLAG_CLIENT,
   FLAG_FAILURE,
@@ -25,7 +26,7 @@ import { messageIdOf } from "../../message/message-id.ts";
 import { FAILURE_HEADER } from "../../message/http-parts.ts";
 import { isHttpResponse } from "../../message/served-by-node.ts";
 import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
-import { type Actor, type RootMessage, rootOf } from "../state/actor.ts";
+import { type Actor, type PendingAsk, type RootMessage, rootOf } from "../state/actor.ts";
 import { unavailabilityOf } from "../state/availability.ts";
 import { callerRefusal } from "../state/callers.ts";
 import { correlationOf, type PendingMessage } from "../state/pending-message.ts";
@@ -55,6 +56,7 @@ export class FailureMail {
     code: string,
     reason: string,
     headers: Readonly<Record<string, string>> = {},
+    flags = 0,
   ): void {
     const { asks } = this.state;
     const ask = asks.get(number);
@@ -67,8 +69,14 @@ export class FailureMail {
       code,
       reason,
       headers,
+      flags,
     });
     this.mail.acceptOwn(SOURCE_SYSTEM, actor, envelope, () => asks.get(number) === ask);
+  }
+
+  /** Fails an ask of a cancelled handler. That closes its HTTP call, or cancels its receiver. */
+  cancelAsk({ actor, number }: PendingAsk): void {
+    this.failAsk(actor, number, CANCELLED.code, CANCELLED.reason, {}, FLAG_CANCELLATION);
   }
 
   /** Fails an ask whose reply the actor could not handle. An HTTP call gets OUTCOME_UNKNOWN, as another code would invite a retry of a completed call. */
@@ -216,6 +224,7 @@ const WHY = {
     "the quota storedBytesMax of the agent or its namespace allows no further actor",
   ACTOR_UNREADABLE: "the record of the sleeping actor is missing or damaged",
   STORAGE_CORRUPT: "parts of the message's content were lost with the end of a log",
+  MESSAGE_CANCELLED: CANCELLED.reason,
   AGENT_SUSPENDED: "the agent is suspended",
   ACTOR_QUARANTINED: "the actor is quarantined",
 } as const;
@@ -226,12 +235,13 @@ function failureEnvelope(
     code: string;
     reason: string;
     headers?: Readonly<Record<string, string>>;
+    flags?: number;
   },
 ): Buffer {
-  const { code, reason, ...rest } = fields;
+  const { code, reason, flags = 0, ...rest } = fields;
   return encodeEnvelope({
     ...rest,
-    flags: FLAG_FAILURE,
+    flags: FLAG_FAILURE | flags,
     performative: "failure",
     contentType: "text/plain",
     content: Buffer.from(reason),

@@ -13,6 +13,7 @@ import {
   SOURCE_STREAM,
   SOURCE_SYSTEM,
 } from "../../../storage/frame-codec.ts";
+import { CANCELLED, isCancellationNotice } from "../../message/cancellation.ts";
 import { FLAG_ASSEMBLED, isStub, listParts } from "../../message/content-parts.ts";
 import { EFFECT_AT_FLAGS, EFFECT_UNNUMBERED } from "../../message/effects.ts";
 import { FLAG_CANCEL, FLAG_FAILURE, FLAG_REPLY } from "../../message/envelope-codes.ts";
@@ -28,8 +29,8 @@ import type { FramePipeline } from "../frames/frame-pipeline.ts";
 import type { Actor, PendingAsk } from "../state/actor.ts";
 import type { Unreadable } from "../state/index/reading.ts";
 import type { PartitionClock } from "../state/partition-clock.ts";
-import type { Delivery, PartitionState } from "../state/partition-state.ts";
-import type { Moment } from "../state/pending-message.ts";
+import type { Delivery, PartitionState, Undeliverable } from "../state/partition-state.ts";
+import type { Moment, PendingMessage } from "../state/pending-message.ts";
 import { FailureMail } from "./failure-mail.ts";
 import { HttpMail } from "./http-mail.ts";
 import { damageAt, loggedRefusal, refusalFlags } from "./over-quota.ts";
@@ -74,6 +75,7 @@ export interface MailHost {
     mayRelay(bytes: Buffer, offset: number): boolean;
   };
   readonly turns: { wake(actor: Actor): void };
+  readonly cancellations: { requested(request: PendingMessage): void };
   readonly ports: MailPorts;
   enable(feature: ClusterFeature): void;
 }
@@ -208,7 +210,7 @@ export class Mail {
   private isLateAnswer(bytes: Buffer, offset: number): boolean {
     if ((envelopeFlags(bytes, offset) & (FLAG_REPLY | FLAG_FAILURE)) === 0) return false;
     // A late stub is delivered, and discarded there, so that its parts are dropped.
-    if (isStub(bytes, offset)) return false;
+    if (isStub(bytes, offset) || isCancellationNotice(bytes, offset)) return false;
     const { state } = this;
     if (state.awaited(bytes, offset) !== undefined || damageAt(state, bytes, offset)) return false;
     const { receiver, extensions } = envelopeParts(bytes, offset);
@@ -230,7 +232,8 @@ export class Mail {
     const refusal = loggedRefusal(refusalFlags(this.state, bytes, offset));
     const delivery = this.state.deliver(bytes, offset, length, -1, false, refusal);
     this.delivered(delivery);
-    if (delivery.kind === "undeliverable") this.failures.refuse(delivery);
+    if (delivery.kind === "undeliverable" && delivery.code !== CANCELLED.code)
+      this.failures.refuse(delivery);
   }
 
   private logUnlogged(envelope: Buffer): void {
@@ -267,7 +270,13 @@ export class Mail {
     const isLogged = delivery.message.logPosition >= 0;
     if (isLogged) this.frames.openFrame.messages.push(delivery.message);
     if (delivery.kind === "enqueued") this.host.turns.wake(delivery.actor);
-    else if (isLogged) this.failures.undelivered.push(delivery);
+    else this.undelivered(delivery);
+  }
+
+  private undelivered(delivery: Undeliverable): void {
+    const { code, message } = delivery;
+    if (code === CANCELLED.code) this.host.cancellations.requested(message);
+    else if (message.logPosition >= 0) this.failures.undelivered.push(delivery);
   }
 
   /**
@@ -277,7 +286,7 @@ export class Mail {
   resume(): void {
     this.http.resume();
     this.parts.resume();
-    for (const next of this.state.undelivered()) this.failures.undelivered.push(next);
+    for (const next of this.state.undelivered()) this.undelivered(next);
     this.failures.disposeUndelivered();
   }
 

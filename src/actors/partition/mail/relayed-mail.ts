@@ -5,12 +5,19 @@
  * the number of the last accepted message from its partition.
  */
 import { copyOf } from "../../../base/bytes.ts";
-import { supports } from "../../../base/cluster-version.ts";
+import { type ClusterFeature, supports } from "../../../base/cluster-version.ts";
 import { ACCEPTED_OVERHEAD_BYTES, SOURCE_PARTITION } from "../../../storage/frame-codec.ts";
+import { isCancellationRequest } from "../../message/cancellation.ts";
 import { isPart } from "../../message/content-parts.ts";
+import { envelopeFlags } from "../../message/envelope.ts";
 import type { FramePipeline } from "../frames/frame-pipeline.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import type { Mail, MailHost } from "./mail.ts";
+
+function featureOf(bytes: Buffer, offset: number): ClusterFeature | undefined {
+  if (isPart(bytes, offset)) return "largeContents";
+  return isCancellationRequest(envelopeFlags(bytes, offset)) ? "cancellation" : undefined;
+}
 
 export class RelayedMail {
   private readonly host: MailHost;
@@ -51,7 +58,8 @@ export class RelayedMail {
     if (n > cursor + 1) return "behind";
     this.cursors.set(source, n);
     const need = ACCEPTED_OVERHEAD_BYTES + length;
-    if (isPart(bytes, offset)) this.host.enable("largeContents");
+    const feature = featureOf(bytes, offset);
+    if (feature !== undefined) this.host.enable(feature);
     if (this.frames.hasRelayedSpace(need) && this.mayWrite(bytes, offset)) {
       this.write(source, n, bytes, offset, length);
     } else {
@@ -62,10 +70,10 @@ export class RelayedMail {
     return "taken";
   }
 
-  /** A part waits for its cluster version, because a checkpoint of an earlier one would omit it. */
+  /** A message waits for the cluster version of its kind, because a checkpoint of an earlier one would omit a part, or misplace a request. */
   private mayWrite(bytes: Buffer, offset: number): boolean {
-    const lacksVersion =
-      isPart(bytes, offset) && !supports(this.state.clusterVersion, "largeContents");
+    const feature = featureOf(bytes, offset);
+    const lacksVersion = feature !== undefined && !supports(this.state.clusterVersion, feature);
     return !lacksVersion && this.host.waker.mayRelay(bytes, offset);
   }
 

@@ -2,7 +2,7 @@
  * Stores the tails of long mailboxes as pages: runs of messages that are written once, and loaded again when the actor reaches them.
  *
  * 1. Like sleep, storing a page is not logged. Loading one is, by a `wake` entry (see waker.ts).
- * 2. A page has only messages that nothing looks for before their turn. The others stay in memory, and keep their position by their `seq`.
+ * 2. A page has only messages that nothing but a cancellation looks for before their turn. The others stay in memory, and keep their position by their `seq`.
  */
 import { scheduledAtMs } from "../../agent/scheduled-message.ts";
 import { BinaryReader, BinaryWriter } from "../../message/binary.ts";
@@ -88,8 +88,8 @@ export function* storePages(
   for (const { actor, added, moved } of plans) {
     for (const messages of added) {
       yield () => ports.canStore();
-      // The bytes of a handled message may be in a buffer that was reused.
-      if (messages[0]!.consumed) continue;
+      // The bytes of a handled or cancelled message may be in a buffer that was reused.
+      if (messages.some(({ consumed }) => consumed)) continue;
       scratch.truncate(0);
       scratch.list(messages, (message) => writeMessage(scratch, message));
       const slice = add(actor, scratch.view(0, scratch.length));

@@ -19,6 +19,7 @@ import {
 } from "../checkpoint/actor-image.ts";
 import type { Actor } from "../state/actor.ts";
 import { type AgentSleepers, TOTALS, type SleeperTotals } from "../state/agent-sleepers.ts";
+import { readAskCancellation, writeAskCancellation } from "../state/ask-cancellation.ts";
 import { ActorFlags, type Membership } from "../state/flags/actor-flags.ts";
 import { MEASURES } from "../state/flags/flag-test.ts";
 import type { ImagePacks, PackSlice } from "../state/image-packs.ts";
@@ -149,9 +150,13 @@ export function writeWork(writer: BinaryWriter, actor: Actor, sleepers: AgentSle
     for (const total of totals) writer.f64(total);
     writer.u32(outcomes);
   });
-  if (actor.restorePoint === undefined) return;
-  writer.f64(actor.restorePoint.untilMs);
-  writeTimers(writer, actor.restorePoint.saved.timers.values());
+  if (actor.restorePoint !== undefined) {
+    writer.f64(actor.restorePoint.untilMs);
+    writeTimers(writer, actor.restorePoint.saved.timers.values());
+  }
+  // No ask has these fields before the cluster has cancellations, so earlier nodes get the record that they know.
+  if (actor.asks.values().some(({ receiver, isShielded }) => receiver !== "" || isShielded))
+    for (const ask of actor.asks.values()) writeAskCancellation(writer, ask);
 }
 
 /** Size of an actor's key-value state, which is known without reading it. */
@@ -176,13 +181,15 @@ export function readWork(
   for (const handler of readHandlers(reader).values()) actor.open(handler);
   reader.list(() => state.restore(actor, actor.inbox, readMessage(reader)));
   for (const timer of readTimers(reader, actor)) state.setTimer(timer);
-  reader.list(() => state.addAsk(reader.f64(), actor, reader.f64(), reader.f64()));
+  const asks = reader.list(() => state.addAsk(reader.f64(), actor, reader.f64(), reader.f64()));
   readMemberships(reader, actor, sleepers);
-  if (actor.restorePoint === undefined) return counts;
-  const { saved } = actor.restorePoint;
-  actor.restorePoint = { ...actor.restorePoint, untilMs: reader.f64() };
-  saved.flags = actor.flags;
-  for (const timer of readTimers(reader, saved)) saved.timers.set(timer.id, timer);
+  if (actor.restorePoint !== undefined) {
+    const { saved } = actor.restorePoint;
+    actor.restorePoint = { ...actor.restorePoint, untilMs: reader.f64() };
+    saved.flags = actor.flags;
+    for (const timer of readTimers(reader, saved)) saved.timers.set(timer.id, timer);
+  }
+  if (!reader.isAtEnd) for (const ask of asks) readAskCancellation(reader, ask);
   return counts;
 }
 

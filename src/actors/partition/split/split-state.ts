@@ -70,6 +70,8 @@ function copyOf(
   });
   for (const { seq, envelope } of [...heir.deadLetters.values()])
     if (!isOwn(receiverHash(envelope, 0))) heir.deadLetters.remove(seq);
+  for (const [ask, { sender }] of heir.owedRequests)
+    if (!isOwn(hashAddressText(sender))) heir.owedRequests.delete(ask);
   for (const { message } of [...heir.undelivered()])
     if (!isOwn(receiverHash(message.bytes, message.offset))) heir.consume(undefined, message.seq);
   return heir;

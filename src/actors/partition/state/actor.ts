@@ -10,6 +10,7 @@ import {
 } from "../../message/envelope-codes.ts";
 import { FLAG_ASSEMBLED } from "../../message/content-parts.ts";
 import { envelopeParts } from "../../message/envelope.ts";
+import type { AskCancellation } from "./ask-cancellation.ts";
 import { delaysEnd, type EndDeadline, socketUpkeepOf } from "./ending.ts";
 import type { ImageRef } from "./image-packs.ts";
 import { MessageQueue } from "./message-queue.ts";
@@ -60,6 +61,8 @@ export class Handler {
   /** Flags of the message that began the handler. */
   readonly flags: number;
   replied = false;
+  /** Whether the handler's message was cancelled (see ../cancel/). */
+  isCancelled = false;
   private readonly message: PendingMessage | RootMessage;
   private copied: RootMessage | undefined;
   private isKept = false;
@@ -126,7 +129,7 @@ export interface PendingTimer {
   readonly payload: Buffer;
 }
 
-export interface PendingAsk {
+export interface PendingAsk extends AskCancellation {
   readonly number: number;
   readonly actor: Actor;
   readonly rootSeq: number;
@@ -135,6 +138,27 @@ export interface PendingAsk {
   readonly request?: HttpRequest | undefined;
   /** Counts a timeout of this ask against the receiver's revision. Set only if the receiver's agent had a rollout when the ask was sent. */
   countTimeout?: (() => void) | undefined;
+}
+
+/** Returns an ask that takes no part in cancellations yet. */
+export function newAsk(
+  number: number,
+  actor: Actor,
+  rootSeq: number,
+  deadlineMs: number,
+  request?: HttpRequest,
+): PendingAsk {
+  return {
+    number,
+    actor,
+    rootSeq,
+    deadlineMs,
+    request,
+    countTimeout: undefined,
+    receiver: "",
+    isShielded: false,
+    cancelsReceiver: false,
+  };
 }
 
 export interface HttpRequest {

@@ -110,6 +110,24 @@ export class MessageQueue {
     return message;
   }
 
+  /** Removes a message that is in memory. It must not be the only one before a page. */
+  remove(seq: number): PendingMessage {
+    if (this.first?.seq === seq) return this.shift()!;
+    this.length--;
+    let before = this.first;
+    while (before?.next !== undefined && before.next.seq !== seq) before = before.next;
+    const message = before?.next;
+    if (message === undefined) {
+      const at = this.back?.findIndex((each) => each.seq === seq) ?? -1;
+      invariant(at >= 0, "a removed message is in memory");
+      return this.back!.splice(at, 1)[0]!;
+    }
+    before!.next = message.next;
+    if (this.last === message) this.last = before;
+    message.next = undefined;
+    return message;
+  }
+
   /** Does nothing if the message is not in this queue. */
   moveToFront(message: PendingMessage): void {
     if (this.first === message) return;

@@ -31,12 +31,19 @@ import {
   envelopeParts,
   isClientAsk,
 } from "../../message/envelope.ts";
+import {
+  FLAG_CANCELLATION,
+  handlerOfNotice,
+  isCancellationNotice,
+  isCancellationRequest,
+} from "../../message/cancellation.ts";
 import { FLAG_PART, FLAG_STUB, isStub } from "../../message/content-parts.ts";
 import { messageIdPrefix } from "../../message/message-id.ts";
-import { backOffMs, endQuarantine, hasPromises, rootOf } from "./actor.ts";
+import { backOffMs, endQuarantine, hasPromises, newAsk, rootOf } from "./actor.ts";
 import type { Actor, HttpRequest, PendingAsk, PendingTimer, RootMessage } from "./actor.ts";
 import { ActorTable } from "./actor-table.ts";
 import type { AgentShare } from "./agent-share.ts";
+import type { OwedRequest } from "./ask-cancellation.ts";
 import { type Unavailability, unavailabilityOf } from "./availability.ts";
 import { isCallerAllowed } from "./callers.ts";
 import { ClientIds } from "./client-ids.ts";
@@ -74,7 +81,7 @@ import {
 
 /**
  * Result of a delivery. An `enqueued` message is in its receiver's mailbox. An `undeliverable` message needs a log
- * entry with the reason. A reply that comes too late is `discarded`.
+ * entry with the reason. So does a cancellation request, whose code is MESSAGE_CANCELLED. A reply that comes too late is `discarded`.
  */
 export type Delivery =
   | { readonly kind: "enqueued"; readonly actor: Actor; readonly message: PendingMessage }
@@ -91,6 +98,7 @@ export interface Undeliverable {
     | "CALLER_NOT_ALLOWED"
     | "ACTOR_UNREADABLE"
     | "STORAGE_CORRUPT"
+    | "MESSAGE_CANCELLED"
     | QuotaCode
     | Unavailability["code"];
 }
@@ -130,6 +138,8 @@ export class PartitionState {
   readonly asks = new Map<number, PendingAsk>();
   /** Ask numbers, ordered by deadline. An ask that has ended stays here until its deadline. */
   readonly askDeadlines = new MinHeap<number>();
+  /** The cancellation requests to send, by the number of the ask that has ended. */
+  readonly owedRequests = new Map<number, OwedRequest>();
   readonly timerQueue = new MinHeap<PendingTimer>();
   private timersLive = 0;
   /** Number of the last accepted message from each source partition. */
@@ -227,6 +237,8 @@ export class PartitionState {
     const flags = envelopeFlags(bytes, offset) | (isMarked ? FLAG_RETRIED : 0);
     if ((flags & (FLAG_PART | FLAG_STUB)) !== 0)
       return this.deliverLarge(bytes, offset, length, log, refusal);
+    if (isCancellationRequest(flags))
+      return this.orphan(flags, bytes, offset, length, log, "MESSAGE_CANCELLED");
     // Comes first, because a recovery may have the receiver in memory, and must not see more of it than the owner did.
     if (refusal === "ACTOR_UNREADABLE")
       return this.orphan(flags, bytes, offset, length, log, refusal);
@@ -237,10 +249,9 @@ export class PartitionState {
       this.assertAbsent(bytes.toString("latin1", parts.receiver, parts.extensions));
     let rootSeq = 0;
     if ((flags & (FLAG_REPLY | FLAG_FAILURE)) !== 0) {
-      const ask = this.awaited(bytes, offset);
-      if (ask === undefined) return DISCARDED;
-      this.takeAsk(ask);
-      rootSeq = ask.rootSeq;
+      const continued = this.answer(flags, bytes, offset);
+      if (continued === undefined) return DISCARDED;
+      rootSeq = continued;
     }
     if (found !== undefined && (flags & FLAG_CLIENT) !== 0 && this.local.keepsClientIds)
       this.socketKeys.accepted(found, bytes, offset);
@@ -283,6 +294,16 @@ export class PartitionState {
     this.count(actor, message);
     if (log >= 0 && supports(this.clusterVersion, "sleepers")) actor.newestSeq = message.seq;
     return { kind: "enqueued", actor, message };
+  }
+
+  /** Ends the ask that a reply or failure answers. Returns the `rootSeq` of the handler to continue, or undefined if the answer is late. */
+  private answer(flags: number, bytes: Buffer, offset: number): number | undefined {
+    const isCancelled = (flags & FLAG_CANCELLATION) !== 0;
+    if (isCancelled && isCancellationNotice(bytes, offset)) return handlerOfNotice(bytes, offset);
+    const ask = this.awaited(bytes, offset);
+    if (ask === undefined) return undefined;
+    this.takeAsk(ask, isCancelled || (ask.cancelsReceiver && (flags & FLAG_FAILURE) !== 0));
+    return ask.rootSeq;
   }
 
   /** Collects a part, or delivers the message of a stub. */
@@ -441,6 +462,15 @@ export class PartitionState {
     const queue = actor.answers.first?.seq === seq ? actor.answers : actor.inbox;
     const message = queue.shift();
     invariant(message !== undefined && message.seq === seq, "messages are consumed in order");
+    return this.uncount(actor, message);
+  }
+
+  /** Removes a message from any position in an actor's `inbox`. */
+  withdraw(actor: Actor, seq: number): PendingMessage {
+    return this.uncount(actor, actor.inbox.remove(seq));
+  }
+
+  private uncount(actor: Actor, message: PendingMessage): PendingMessage {
     actor.agent.pendingBytes -= message.length;
     if ((message.flags & FLAG_TIMER) !== 0) actor.timersFired--;
     this.counters.pending--;
@@ -467,14 +497,7 @@ export class PartitionState {
     deadlineMs: number,
     request?: HttpRequest,
   ): PendingAsk {
-    const ask: PendingAsk = {
-      number,
-      actor,
-      rootSeq,
-      deadlineMs,
-      request,
-      countTimeout: undefined,
-    };
+    const ask = newAsk(number, actor, rootSeq, deadlineMs, request);
     this.asks.set(number, ask);
     if (deadlineMs !== Infinity) this.askDeadlines.push(deadlineMs, number);
     actor.asks.set(number, ask);
@@ -497,7 +520,10 @@ export class PartitionState {
     return ask;
   }
 
-  takeAsk(ask: PendingAsk): void {
+  /** Ends an ask. With `cancelsReceiver`, a cancellation request follows it. */
+  takeAsk(ask: PendingAsk, cancelsReceiver = ask.cancelsReceiver): void {
+    if (cancelsReceiver && ask.receiver !== "")
+      this.owedRequests.set(ask.number, { sender: ask.actor.address, receiver: ask.receiver });
     this.asks.delete(ask.number);
     ask.actor.asks.delete(ask.number);
     if (ask.request === undefined) return;

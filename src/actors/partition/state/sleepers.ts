@@ -74,7 +74,7 @@ export function sleeperPacksOf({ agents }: PartitionState): Map<number, number> 
 export function releaseActor(state: PartitionState, actor: Actor): void {
   const { grownBytes } = state.counters;
   state.actors.remove(actor);
-  for (const ask of actor.asks.values()) state.takeAsk(ask);
+  for (const ask of actor.asks.values()) state.takeAsk(ask, false);
   for (const id of actor.timers.keys()) state.takeTimer(actor, id);
   state.counters.grownBytes = grownBytes;
   // No entry may be written for these objects any more, such as a crash marker. A wake creates new ones.

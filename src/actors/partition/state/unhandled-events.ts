@@ -61,7 +61,9 @@ export function cancelWait(
     const reason = "the wait had lost a race, or was cancelled, before the event's turn";
     keepEvents(state, actor, queued, atMs, reason);
   } else if (ask.request === undefined) {
-    state.addAsk(number, actor, ask.rootSeq, CANCELLED_DEADLINE_MS);
+    const ending = state.addAsk(number, actor, ask.rootSeq, CANCELLED_DEADLINE_MS);
+    ending.receiver = ask.receiver;
+    ending.cancelsReceiver = ask.cancelsReceiver;
   }
 }
 

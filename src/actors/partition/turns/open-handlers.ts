@@ -8,6 +8,7 @@
  */
 import { invariant } from "../../../base/assert.ts";
 import { supports } from "../../../base/cluster-version.ts";
+import { CANCELLED } from "../../message/cancellation.ts";
 import {
   EFFECT_AT_KIND,
   EFFECT_HANDLER,
@@ -70,8 +71,9 @@ export function endHandler(
 ): BrokenPromise | undefined {
   close(state, actor, handler);
   if (handler.replied || (handler.flags & FLAG_WANTS_REPLY) === 0) return undefined;
-  state.completeClient(handler.root, { kind: "failure", ...NO_REPLY });
-  return { handler, ...NO_REPLY };
+  const failure = handler.isCancelled ? CANCELLED : NO_REPLY;
+  state.completeClient(handler.root, { kind: "failure", ...failure });
+  return { handler, ...failure };
 }
 
 /**
@@ -132,16 +134,17 @@ function letterOf(
   return actor.hasPromises ? withLostCallback(envelope) : envelope;
 }
 
-/** Fails all open handlers of an actor. Returns the failures to send instead of the expected replies. */
+/** Fails all open handlers of an actor, or `only` one. Returns the failures to send instead of the expected replies. */
 export function failHandlers(
   state: PartitionState,
   actor: Actor,
   failure: HandlerFailure,
   atMs: number,
+  only = ALL_HANDLERS,
 ): BrokenPromise[] {
-  const broken = [...actor.handlers.values()].map((handler) =>
-    failHandler(state, actor, handler, failure, 1, atMs),
-  );
+  const broken = [...actor.handlers.values()]
+    .filter(({ rootSeq }) => only === ALL_HANDLERS || rootSeq === only)
+    .map((handler) => failHandler(state, actor, handler, failure, 1, atMs));
   return broken.filter((one) => one !== undefined);
 }
 

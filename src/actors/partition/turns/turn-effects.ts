@@ -38,6 +38,7 @@ import { AT_CORRELATION, envelopeFlags, envelopeParts } from "../../message/enve
 import { cancelledAskOf } from "../../message/http-parts.ts";
 import { servedByNode } from "../../message/served-by-node.ts";
 import type { Actor, Handler } from "../state/actor.ts";
+import { setCancellation } from "../state/ask-cancellation.ts";
 import { clearTimer } from "../state/fired-timers.ts";
 import { cancelWait } from "../state/unhandled-events.ts";
 import { endHandler, failHandler, handlerAt } from "./open-handlers.ts";
@@ -158,12 +159,15 @@ function applyAsk(
     invariant(copy !== undefined, "a logged request has its parts");
     const isShort = bytes[at + EFFECT_AT_KIND] === EFFECT_SHORT_REQUEST;
     const request = { envelope: copy, isShort, mayHaveLeft: false };
-    router.request(state.addAsk(number, actor, rootSeq, deadlineMs, request));
+    const call = state.addAsk(number, actor, rootSeq, deadlineMs, request);
+    setCancellation(call, state.clusterVersion, copy, 0, false);
+    router.request(call);
     const cancelled = cancelledAskOf(copy.subarray(envelopeParts(copy, 0).content));
     if (cancelled !== undefined) cancelWait(state, actor, cancelled, nowMs);
     return;
   }
   const ask = state.addAsk(number, actor, rootSeq, deadlineMs);
+  setCancellation(ask, state.clusterVersion, bytes, envelope, service === undefined);
   if (service !== undefined) return;
   const receiver = state.agents.get(actor.agent.sent.count(bytes, envelope, state.agents, true));
   if (receiver?.canary !== undefined) {

@@ -48,6 +48,9 @@ export interface TurnHost extends MailHost {
     readonly pages: { load(actor: Actor, then?: (damage?: Error) => void): void };
   };
   readonly crashSuspects: CrashGuard;
+  readonly cancellations: MailHost["cancellations"] & {
+    readonly handlers: { afterTurn(actor: Actor, message: PendingMessage): void };
+  };
   readonly oldWork: {
     readonly holdMs: number;
     turn(turn: RunTurn, effects: Buffer, from: number, to: number): void;

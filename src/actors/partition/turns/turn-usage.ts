@@ -72,5 +72,6 @@ export function timeoutCounter(
 
 export function countFailure(actor: Actor, code: string): void {
   const usage = actor.agent.usageOf(actor.revision.id);
-  if (usage !== undefined && code !== "AGENT_REFUSED") usage.failures++;
+  if (usage !== undefined && code !== "AGENT_REFUSED" && code !== "MESSAGE_CANCELLED")
+    usage.failures++;
 }

@@ -499,6 +499,7 @@ export class Turns {
     }
     for (const broken of applied.broken) this.reportBroken(actor, broken);
     if (!open) this.reportBroken(actor, endHandler(state, actor, handler));
+    if (actor.handlers.size > 0) this.host.cancellations.handlers.afterTurn(actor, message);
     this.endStuck(actor);
     return applied;
   }

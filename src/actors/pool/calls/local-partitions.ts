@@ -148,7 +148,8 @@ export class LocalPartitions implements PartitionCalls {
 
   private async answer(query: PartitionQuery): Promise<unknown> {
     const { health } = this.ports;
-    const refusal = query.kind === "replace" ? health.changeRefusal() : health.queryRefusal();
+    const isChange = query.kind === "replace" || query.kind === "cancel";
+    const refusal = isChange ? health.changeRefusal() : health.queryRefusal();
     if (refusal !== undefined) throw refusal;
     const { pool, ownership } = this.ports;
     const { partition } = query;

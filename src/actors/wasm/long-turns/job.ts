@@ -5,6 +5,7 @@ import {
   Handler,
   type RootMessage,
   withoutLargeContent,
+  newAsk,
 } from "../../partition/state/actor.ts";
 import { AgentShare } from "../../partition/state/agent-share.ts";
 import { PendingMessage } from "../../partition/state/pending-message.ts";
@@ -143,7 +144,7 @@ function actorOf({ actor: data, revision }: LongTurnJob): Actor {
   }
   // Host calls only count the asks, timers and messages, and compare them with the agent's limits.
   for (const number of data.asks) {
-    actor.asks.set(number, { number, actor, rootSeq: 0, deadlineMs: Infinity });
+    actor.asks.set(number, newAsk(number, actor, 0, Infinity));
   }
   // Every timer looks like an interval in mid-tick (see `isHandlingTick`). So a timer that is still set while its message is handled counts as an interval.
   for (const id of data.timers) {

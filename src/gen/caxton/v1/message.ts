@@ -25,6 +25,75 @@ import {
 import { ErrorDetail } from "./error.ts";
 import { HttpMessage } from "./http_message.ts";
 
+export const CancelOutcome = {
+  UNSPECIFIED: "CANCEL_OUTCOME_UNSPECIFIED",
+  /** REMOVED - The message was waiting. It is removed, and has had no effect. */
+  REMOVED: "CANCEL_OUTCOME_REMOVED",
+  /** STOPPING - The message has an open handler, which is told to stop. */
+  STOPPING: "CANCEL_OUTCOME_STOPPING",
+  /** FINISHED - The caller's own message has already been handled, has failed or was cancelled. */
+  FINISHED: "CANCEL_OUTCOME_FINISHED",
+  /**
+   * NOT_FOUND - The receiver has no such message. It has not arrived yet, or it has ended and its id is not remembered. If the caller's own
+   * message arrives within `limits.dedupWindowMs`, it is refused with MESSAGE_CANCELLED.
+   */
+  NOT_FOUND: "CANCEL_OUTCOME_NOT_FOUND",
+  UNRECOGNIZED: "UNRECOGNIZED",
+} as const;
+
+export type CancelOutcome = typeof CancelOutcome[keyof typeof CancelOutcome];
+
+export namespace CancelOutcome {
+  export type UNSPECIFIED = typeof CancelOutcome.UNSPECIFIED;
+  export type REMOVED = typeof CancelOutcome.REMOVED;
+  export type STOPPING = typeof CancelOutcome.STOPPING;
+  export type FINISHED = typeof CancelOutcome.FINISHED;
+  export type NOT_FOUND = typeof CancelOutcome.NOT_FOUND;
+  export type UNRECOGNIZED = typeof CancelOutcome.UNRECOGNIZED;
+}
+
+export function cancelOutcomeFromJSON(object: any): CancelOutcome {
+  switch (object) {
+    case 0:
+    case "CANCEL_OUTCOME_UNSPECIFIED":
+      return CancelOutcome.UNSPECIFIED;
+    case 1:
+    case "CANCEL_OUTCOME_REMOVED":
+      return CancelOutcome.REMOVED;
+    case 2:
+    case "CANCEL_OUTCOME_STOPPING":
+      return CancelOutcome.STOPPING;
+    case 3:
+    case "CANCEL_OUTCOME_FINISHED":
+      return CancelOutcome.FINISHED;
+    case 4:
+    case "CANCEL_OUTCOME_NOT_FOUND":
+      return CancelOutcome.NOT_FOUND;
+    case -1:
+    case "UNRECOGNIZED":
+    default:
+      return CancelOutcome.UNRECOGNIZED;
+  }
+}
+
+export function cancelOutcomeToNumber(object: CancelOutcome): number {
+  switch (object) {
+    case CancelOutcome.UNSPECIFIED:
+      return 0;
+    case CancelOutcome.REMOVED:
+      return 1;
+    case CancelOutcome.STOPPING:
+      return 2;
+    case CancelOutcome.FINISHED:
+      return 3;
+    case CancelOutcome.NOT_FOUND:
+      return 4;
+    case CancelOutcome.UNRECOGNIZED:
+    default:
+      return -1;
+  }
+}
+
 export const TraceEventKind = {
   UNSPECIFIED: "TRACE_EVENT_KIND_UNSPECIFIED",
   /** ARRIVED - A message reached its receiver. */
@@ -325,6 +394,23 @@ export interface CallFailure {
   /** Number of the gRPC status, such as 5 for NOT_FOUND. */
   grpcStatus: number;
   error: ErrorDetail | undefined;
+}
+
+export interface CancelMessageRequest {
+  /** Address namespace/agent/key; namespace/agent means the key "default". */
+  receiver: string;
+  id: string;
+  /** As in OutgoingMessage. The caller's own message with this client name and id is cancelled, also if it arrives later. */
+  client: string;
+  /**
+   * Cancels the message of another sender instead: the name of a client, the address of an actor, or "*" for the only sender
+   * that has used this id. Needs the permission agents.operate.
+   */
+  sender: string;
+}
+
+export interface CancelMessageResponse {
+  outcome: CancelOutcome;
 }
 
 export interface BatchMessagesRequest {
@@ -1665,6 +1751,152 @@ export const CallFailure: MessageFns<CallFailure> = {
   },
 };
 
+function createBaseCancelMessageRequest(): CancelMessageRequest {
+  return { receiver: "", id: "", client: "", sender: "" };
+}
+
+export const CancelMessageRequest: MessageFns<CancelMessageRequest> = {
+  encode(message: CancelMessageRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.receiver !== "") {
+      writer.uint32(10).string(message.receiver);
+    }
+    if (message.id !== "") {
+      writer.uint32(18).string(message.id);
+    }
+    if (message.client !== "") {
+      writer.uint32(26).string(message.client);
+    }
+    if (message.sender !== "") {
+      writer.uint32(34).string(message.sender);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CancelMessageRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCancelMessageRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.receiver = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.id = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.client = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.sender = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<CancelMessageRequest>): CancelMessageRequest {
+    return CancelMessageRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CancelMessageRequest>): CancelMessageRequest {
+    const message = createBaseCancelMessageRequest();
+    message.receiver = object.receiver ?? "";
+    message.id = object.id ?? "";
+    message.client = object.client ?? "";
+    message.sender = object.sender ?? "";
+    return message;
+  },
+};
+
+function createBaseCancelMessageResponse(): CancelMessageResponse {
+  return { outcome: CancelOutcome.UNSPECIFIED };
+}
+
+export const CancelMessageResponse: MessageFns<CancelMessageResponse> = {
+  encode(message: CancelMessageResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.outcome !== CancelOutcome.UNSPECIFIED) {
+      writer.uint32(8).int32(cancelOutcomeToNumber(message.outcome));
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CancelMessageResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCancelMessageResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.outcome = cancelOutcomeFromJSON(reader.int32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<CancelMessageResponse>): CancelMessageResponse {
+    return CancelMessageResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CancelMessageResponse>): CancelMessageResponse {
+    const message = createBaseCancelMessageResponse();
+    message.outcome = object.outcome ?? CancelOutcome.UNSPECIFIED;
+    return message;
+  },
+};
+
 function createBaseBatchMessagesRequest(): BatchMessagesRequest {
   return { calls: [] };
 }
@@ -2774,6 +3006,20 @@ export const MessageServiceService = {
     responseDeserialize: (value: Buffer): AskResponse => AskResponse.decode(value),
   },
   /**
+   * Cancels a message that waits or runs, and the asks that its handler waits for. Answers when that is durable, which is before
+   * the handler has ended. A repeat does no harm.
+   */
+  cancelMessage: {
+    path: "/caxton.v1.MessageService/CancelMessage" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: CancelMessageRequest): Buffer => Buffer.from(CancelMessageRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): CancelMessageRequest => CancelMessageRequest.decode(value),
+    responseSerialize: (value: CancelMessageResponse): Buffer =>
+      Buffer.from(CancelMessageResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): CancelMessageResponse => CancelMessageResponse.decode(value),
+  },
+  /**
    * Makes many sends and asks, in the order of the list, and answers when each has its answer. Each call succeeds or
    * fails by itself.
    */
@@ -2866,6 +3112,11 @@ export interface MessageServiceServer extends UntypedServiceImplementation {
   /** Sends a message and waits for its reply. */
   ask: handleUnaryCall<AskRequest, AskResponse>;
   /**
+   * Cancels a message that waits or runs, and the asks that its handler waits for. Answers when that is durable, which is before
+   * the handler has ended. A repeat does no harm.
+   */
+  cancelMessage: handleUnaryCall<CancelMessageRequest, CancelMessageResponse>;
+  /**
    * Makes many sends and asks, in the order of the list, and answers when each has its answer. Each call succeeds or
    * fails by itself.
    */
@@ -2943,6 +3194,25 @@ export interface MessageServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: AskResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Cancels a message that waits or runs, and the asks that its handler waits for. Answers when that is durable, which is before
+   * the handler has ended. A repeat does no harm.
+   */
+  cancelMessage(
+    request: CancelMessageRequest,
+    callback: (error: ServiceError | null, response: CancelMessageResponse) => void,
+  ): ClientUnaryCall;
+  cancelMessage(
+    request: CancelMessageRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: CancelMessageResponse) => void,
+  ): ClientUnaryCall;
+  cancelMessage(
+    request: CancelMessageRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: CancelMessageResponse) => void,
   ): ClientUnaryCall;
   /**
    * Makes many sends and asks, in the order of the list, and answers when each has its answer. Each call succeeds or

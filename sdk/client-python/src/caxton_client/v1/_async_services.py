@@ -104,6 +104,7 @@ class MessageService:
     def __init__(self, connection: Connection) -> None:
         self.send_message = Method(connection, "/caxton.v1.MessageService/SendMessage", message_pb2.SendMessageRequest, message_pb2.SendMessageResponse)
         self.ask = Method(connection, "/caxton.v1.MessageService/Ask", message_pb2.AskRequest, message_pb2.AskResponse)
+        self.cancel_message = Method(connection, "/caxton.v1.MessageService/CancelMessage", message_pb2.CancelMessageRequest, message_pb2.CancelMessageResponse)
         self.batch_messages = Method(connection, "/caxton.v1.MessageService/BatchMessages", message_pb2.BatchMessagesRequest, message_pb2.BatchMessagesResponse)
         self.subscribe_messages = StreamMethod(connection, "/caxton.v1.MessageService/SubscribeMessages", message_pb2.SubscribeMessagesRequest, message_pb2.SubscribeMessagesResponse)
         self.trace_message = Method(connection, "/caxton.v1.MessageService/TraceMessage", message_pb2.TraceMessageRequest, message_pb2.TraceMessageResponse)

@@ -8,6 +8,14 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
+class CancelOutcome(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    CANCEL_OUTCOME_UNSPECIFIED: _ClassVar[CancelOutcome]
+    CANCEL_OUTCOME_REMOVED: _ClassVar[CancelOutcome]
+    CANCEL_OUTCOME_STOPPING: _ClassVar[CancelOutcome]
+    CANCEL_OUTCOME_FINISHED: _ClassVar[CancelOutcome]
+    CANCEL_OUTCOME_NOT_FOUND: _ClassVar[CancelOutcome]
+
 class TraceEventKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
     TRACE_EVENT_KIND_UNSPECIFIED: _ClassVar[TraceEventKind]
@@ -28,6 +36,11 @@ class TraceEffectKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     TRACE_EFFECT_KIND_TIMER_SET: _ClassVar[TraceEffectKind]
     TRACE_EFFECT_KIND_TIMER_CANCEL: _ClassVar[TraceEffectKind]
     TRACE_EFFECT_KIND_DESTROY: _ClassVar[TraceEffectKind]
+CANCEL_OUTCOME_UNSPECIFIED: CancelOutcome
+CANCEL_OUTCOME_REMOVED: CancelOutcome
+CANCEL_OUTCOME_STOPPING: CancelOutcome
+CANCEL_OUTCOME_FINISHED: CancelOutcome
+CANCEL_OUTCOME_NOT_FOUND: CancelOutcome
 TRACE_EVENT_KIND_UNSPECIFIED: TraceEventKind
 TRACE_EVENT_KIND_ARRIVED: TraceEventKind
 TRACE_EVENT_KIND_HANDLED: TraceEventKind
@@ -195,6 +208,24 @@ class CallFailure(_message.Message):
     grpc_status: int
     error: _error_pb2.ErrorDetail
     def __init__(self, grpc_status: _Optional[int] = ..., error: _Optional[_Union[_error_pb2.ErrorDetail, _Mapping]] = ...) -> None: ...
+
+class CancelMessageRequest(_message.Message):
+    __slots__ = ("receiver", "id", "client", "sender")
+    RECEIVER_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    CLIENT_FIELD_NUMBER: _ClassVar[int]
+    SENDER_FIELD_NUMBER: _ClassVar[int]
+    receiver: str
+    id: str
+    client: str
+    sender: str
+    def __init__(self, receiver: _Optional[str] = ..., id: _Optional[str] = ..., client: _Optional[str] = ..., sender: _Optional[str] = ...) -> None: ...
+
+class CancelMessageResponse(_message.Message):
+    __slots__ = ("outcome",)
+    OUTCOME_FIELD_NUMBER: _ClassVar[int]
+    outcome: CancelOutcome
+    def __init__(self, outcome: _Optional[_Union[CancelOutcome, str]] = ...) -> None: ...
 
 class BatchMessagesRequest(_message.Message):
     __slots__ = ("calls",)

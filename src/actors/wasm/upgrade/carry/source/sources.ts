@@ -9,6 +9,7 @@ import {
   parseProgram,
   runtimeOutlineOf,
 } from "../../../heap/program-outline.ts";
+import { withoutInsertedTexts } from "../../../../../base/bundling/inserted-texts.ts";
 import { type NumberedObject, numberedObjectIn } from "./enum-objects.ts";
 import { FirstUses } from "./first-uses.ts";
 import { AWAIT_WRAPPER, isAssigned, keyName, nameOf } from "./node-names.ts";
@@ -209,7 +210,7 @@ export class Sources {
 
   /** Returns the text without its indentation. */
   textOf({ start, end }: Pick<Source, "start" | "end">): string {
-    return this.#text.slice(start, end).replaceAll(/\n */g, "\n");
+    return withoutInsertedTexts(this.#text.slice(start, end)).replaceAll(/\n */g, "\n");
   }
 
   conditionsOf({ conditions }: Source): string {

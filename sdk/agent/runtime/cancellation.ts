@@ -1,0 +1,68 @@
+/**
+ * Decides which code may still wait after its handler's message was cancelled.
+ *
+ * New waits are refused, because packages retry calls, and code such as `Promise.allSettled` goes on. **Shielded** code is exempt: the
+ * code in `ctx.shield`, and the author's `catch` and `finally` blocks (src/compile/languages/cleanups.ts).
+ */
+import { chain, chainHandler, type Handler, isInTurn, running, type Shield } from "./handlers.ts";
+import { host } from "./host.ts";
+
+/** Time for which the code that a cancelled handler has left behind can make no calls of its own. It covers the retries of packages. */
+const LEFT_BEHIND_MS = 60_000;
+
+export function isShielded(): boolean {
+  return chain.owner !== undefined && "shielded" in chain.owner;
+}
+
+/** Begins shielded code. Returns undefined at the top level of the program. */
+export function enterShield(): Shield | undefined {
+  if (!isInTurn()) return undefined;
+  return (chain.owner = { shielded: chainHandler(), outer: chain.owner });
+}
+
+/** Called when shielded code ends or pauses, because its caller goes on then. Returns `value`. */
+export function leaveShield<T>(shield: Shield | undefined, value: T): T {
+  if (shield !== undefined) chain.owner = shield.outer;
+  return value;
+}
+
+/** Called when shielded code goes on after a `yield`. Returns `value`. */
+export function resumeShield<T>(shield: Shield | undefined, value: T): T {
+  if (shield !== undefined) chain.owner = shield;
+  return value;
+}
+
+/** Returns the error for a new wait of the handler, if it is refused. */
+export function refusalFor({ cancellation }: Handler): Error | undefined {
+  return cancellation === undefined || isShielded() ? undefined : cancellation.error;
+}
+
+/**
+ * Like `refusalFor`, for a global function. Code that has outlived its handler works for the handler of the turn's message, because
+ * it may be the worker of a queue. In other turns it is probably a retry.
+ */
+export function refusalOfGlobal(): Error | undefined {
+  const [handler, owner] = [running(), chainHandler()];
+  const cancellation = handler.message === undefined ? owner.cancellation : undefined;
+  const isRetry = cancellation !== undefined && host.now() < cancellation.atMs + LEFT_BEHIND_MS;
+  return refusalFor(isRetry ? owner : handler);
+}
+
+/** Calls back when the handler is cancelled, which may be now. To undo that, delete it from `handler.onCancel`. */
+export function onCancel(handler: Handler, callback: (error: Error) => void): void {
+  if (handler.cancellation === undefined) (handler.onCancel ??= new Set()).add(callback);
+  else callback(handler.cancellation.error);
+}
+
+const controllers = new WeakMap<Handler, AbortController>();
+
+/** Returns the controller of the handler's signal. The program must have AbortController. */
+export function controllerOf(handler: Handler): AbortController {
+  let controller = controllers.get(handler);
+  if (controller === undefined) {
+    const made = (controller = new AbortController());
+    controllers.set(handler, made);
+    onCancel(handler, (error) => made.abort(error));
+  }
+  return controller;
+}

@@ -1,0 +1,217 @@
+/**
+ * Carries out the cancellations of clients and actors on a partition's owner, and sends the requests that follow asks. ADR 25 has the design.
+ *
+ * Owns the requests of actors that wait for their turn. They are in the state too, so a recovery finds them.
+ * 1. A message is looked up right before the entry is written, and never while a batch runs. So no turn of it is still unwritten.
+ * 2. A request takes the same way as its ask, and so never overtakes it.
+ */
+import { Queue } from "../../../base/collections/queue.ts";
+import type { CancelInput, CancelOutcome } from "../../contract/messages.ts";
+import { agentOf, hashAddressText, plainAddress } from "../../message/address.ts";
+import { encodeCancellationRequest } from "../../message/cancellation.ts";
+import { FLAG_CLIENT } from "../../message/envelope-codes.ts";
+import { encodeEnvelope, receiverOf } from "../../message/envelope.ts";
+import { messageIdOf } from "../../message/message-id.ts";
+import { encodeControl } from "../control.ts";
+import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
+import { idSpaceRefusal, type Refusal } from "../intake/admission.ts";
+import type { PartitionProcessor } from "../processor.ts";
+import type { Actor } from "../state/actor.ts";
+import type { OwedRequest } from "../state/ask-cancellation.ts";
+import type { ClientEntry } from "../state/client-ids.ts";
+import { clientMessageOf } from "../state/client-message.ts";
+import type { PendingMessage } from "../state/pending-message.ts";
+import { carryOut, CONTROL_OVERHEAD_BYTES } from "../write-control.ts";
+import { type CancelControl, isCancelledAhead } from "./apply-cancel.ts";
+import { byId, byRequest, type Matcher, type Target, targetsIn } from "./cancel-targets.ts";
+import { CancelledHandlers } from "./cancelled-handlers.ts";
+
+export type CancelAnswer = CancelOutcome | Refusal;
+
+/** Space for the entry, which has the address twice if it has a key, and for the notice or a failure. */
+const ENTRY_BYTES = CONTROL_OVERHEAD_BYTES + 2 * SMALL_ENTRY_BYTES;
+
+const NO_CONTENT = new Uint8Array();
+
+/** What the partition remembers of a client's message id. */
+interface ClientId {
+  readonly key: string;
+  readonly entry: ClientEntry | undefined;
+  readonly isSuperseded: boolean;
+}
+
+interface Search {
+  readonly address: string;
+  readonly matches: Matcher;
+  /** Whether the message may be a send, which can be in a page of the mailbox. */
+  readonly mayBeInPage: boolean;
+  /** Called while the open frame has ENTRY_BYTES of space. Gets an error if the actor or its mail can't be read. */
+  found(targets: Target[] | Error): void;
+}
+
+export class Cancellations {
+  readonly handlers: CancelledHandlers;
+  readonly #host: PartitionProcessor;
+  /** Work for the next tick, which comes after the running batch, and after the messages of durable frames have left. */
+  readonly #jobs = new Queue<() => void>();
+
+  constructor(host: PartitionProcessor) {
+    this.#host = host;
+    this.handlers = new CancelledHandlers(host);
+  }
+
+  /** Whether `tick` has requests to carry out or to send. */
+  get hasWork(): boolean {
+    const { state, frames } = this.#host;
+    return this.#jobs.length + state.owedRequests.size > 0 && !frames.hasWaiting;
+  }
+
+  /** Called when an actor's request has been accepted, which may be in the middle of a batch. */
+  requested(request: PendingMessage): void {
+    this.#jobs.push(() => this.#follow(request));
+  }
+
+  tick(): void {
+    const { owedRequests } = this.#host.state;
+    while (this.hasWork) {
+      const job = this.#jobs.shift();
+      if (job !== undefined) job();
+      else this.#send(...owedRequests.entries().next().value!);
+    }
+    this.handlers.tick();
+  }
+
+  /** Cancels a message for a client. Calls `answer` when the outcome is durable. */
+  cancel(input: CancelInput, answer: (answer: CancelAnswer) => void): void {
+    const { frames } = this.#host;
+    const { receiver: address } = input;
+    const idOf = input.isOwn ? this.#clientIdOf(input) : undefined;
+    this.#search({
+      address,
+      matches: byId(input),
+      mayBeInPage: idOf?.().entry?.wantsReply !== true,
+      found: (targets) => {
+        const result = this.#decide(input, targets, idOf);
+        frames.afterCommit(() => answer(result));
+      },
+    });
+  }
+
+  /** Returns a function that looks up the message's id among those that the partition remembers. */
+  #clientIdOf({ id, sender = "", receiver }: CancelInput): () => ClientId {
+    const { state } = this.#host;
+    const head = { flags: FLAG_CLIENT, id, sender, receiver };
+    const envelope = encodeEnvelope(head, { content: NO_CONTENT });
+    return () => {
+      const message = clientMessageOf(envelope, 0, state);
+      const entry = state.clients.get(message.key, message.place);
+      return { key: message.key, entry, isSuperseded: state.clients.isSuperseded(message) };
+    };
+  }
+
+  #decide(input: CancelInput, targets: Target[] | Error, idOf?: () => ClientId): CancelAnswer {
+    const host = this.#host;
+    const { receiver: actor, id } = input;
+    if (targets instanceof Error) return { code: "ACTOR_UNREADABLE", reason: targets.message };
+    const senders = new Set(targets.map(({ sender }) => sender));
+    if (senders.size > 1) {
+      const reason = `${senders.size} senders have used the id ${JSON.stringify(id)}: name one of them.`;
+      return { code: "INVALID_ARGUMENT", reason };
+    }
+    if (targets.length > 0) {
+      const target = targets.find(({ handler }) => handler?.isCancelled !== true);
+      if (target !== undefined) this.#write({ actor, message: target.seq });
+      return target?.message === undefined ? "stopping" : "removed";
+    }
+    const share = host.state.agents.get(agentOf(actor));
+    if (share === undefined)
+      return {
+        code: "AGENT_NOT_FOUND",
+        reason: `No agent is deployed for ${plainAddress(actor)}.`,
+      };
+    if (idOf === undefined) return "not-found";
+    host.state.clients.expire(host.clock.servedMs());
+    const { key, entry, isSuperseded } = idOf();
+    if (entry !== undefined) return isCancelledAhead(entry) ? "not-found" : "finished";
+    if (isSuperseded) return "finished";
+    const refusal = idSpaceRefusal(host, share);
+    if (refusal === undefined) this.#write({ actor, key });
+    return refusal ?? "not-found";
+  }
+
+  #follow(request: PendingMessage): void {
+    if (request.consumed) return;
+    const address = receiverOf(request.bytes, request.offset);
+    const found = (targets: Target[] | Error): void => {
+      if (request.consumed) return;
+      // The newest one, because an ephemeral asker uses the same numbers again after a restart.
+      const target = targets instanceof Error ? undefined : targets.at(-1);
+      const message = target?.handler?.isCancelled === true ? undefined : target?.seq;
+      const isLogged = request.logPosition >= 0;
+      if (!isLogged) this.#host.state.consume(undefined, request.seq);
+      this.#write({ actor: address, message, request: isLogged ? request.seq : undefined });
+    };
+    this.#search({ address, matches: byRequest(request), mayBeInPage: false, found });
+  }
+
+  #search(search: Search): void {
+    const host = this.#host;
+    const { state, frames, waker } = host;
+    const { address, matches, mayBeInPage } = search;
+    const look = (): void => {
+      const actor = state.actorByAddress(address);
+      const targets = waker.damageOf(address) ?? targetsIn(actor, matches);
+      if (targets instanceof Error || !needsPage(actor, targets, mayBeInPage)) {
+        search.found(targets);
+        return;
+      }
+      waker.pages.load(actor!, (damage) => {
+        if (damage === undefined) this.#search(search);
+        else frames.whenSpace(ENTRY_BYTES, () => search.found(damage));
+      });
+    };
+    host.enable("cancellation");
+    frames.whenSpace(ENTRY_BYTES, look, () => waker.knows(address));
+  }
+
+  #write(fields: Omit<CancelControl, "kind">): void {
+    const host = this.#host;
+    const control = { kind: "cancel", ...fields } as const;
+    // The messages of an ephemeral actor are not in the log, so a recovery must not look for them.
+    const isEphemeral = host.state.actorByAddress(fields.actor)?.agent.isEphemeral === true;
+    const logged = isEphemeral ? { ...control, message: undefined } : control;
+    if ((logged.message ?? logged.request ?? logged.key) !== undefined)
+      host.frames.writer.control(encodeControl(logged));
+    carryOut(host, control);
+  }
+
+  #send(ask: number, owed: OwedRequest): void {
+    const { state, frames, mail, ports } = this.#host;
+    const hash = hashAddressText(owed.receiver);
+    const destination = state.destinationOf(hash);
+    const write = (): void => {
+      if (!state.owedRequests.delete(ask)) return;
+      const sendNo = state.nextSendNo++;
+      const id = messageIdOf(state.idPrefix, sendNo);
+      const envelope = encodeCancellationRequest({ id, ...owed }, ask);
+      const { length } = envelope;
+      const sendUnlogged = (): void => ports.sendUnlogged(destination, envelope, 0, length);
+      if (state.agents.get(agentOf(owed.sender))?.isEphemeral === true) sendUnlogged();
+      else if (ports.isForEphemeral(envelope, 0))
+        frames.afterCommit(() => this.#jobs.push(sendUnlogged));
+      else {
+        const at = frames.writer.systemSend(sendNo, envelope, 0, length);
+        mail.routeLogged(frames.writer.bytes, at, length, hash);
+      }
+    };
+    frames.whenSpace(2 * SMALL_ENTRY_BYTES, write);
+  }
+}
+
+/** Whether the mailbox's next page must be loaded first: to find the message, or because the front of a mailbox is never empty. */
+function needsPage(actor: Actor | undefined, targets: Target[], mayBeInPage: boolean): boolean {
+  if (actor === undefined || actor.inbox.pages.length === 0) return false;
+  if (targets.length === 0) return mayBeInPage;
+  const { first } = actor.inbox;
+  return targets.some(({ message }) => message === first) && actor.inbox.endsFront(first!);
+}

@@ -1,0 +1,99 @@
+/**
+ * Guides the cancelled handlers of a partition to their end.
+ *
+ * Owns the deadlines of their grace periods. These are not logged, so a grace period begins again when the partition is opened.
+ * 1. Until a handler's code has got the notice, each of its asks fails at once, unless it is shielded. Later asks are compensation.
+ * 2. The grace period begins with the notice's turn, and is renewed while the actor can't run.
+ */
+import { MinHeap } from "../../../base/collections/heap.ts";
+import { SOURCE_SYSTEM } from "../../../storage/frame-codec.ts";
+import { CANCEL_GRACE_DEFAULT_MS } from "../../agent/manifest.ts";
+import {
+  CANCELLED,
+  encodeCancellationNotice,
+  isCancellationNotice,
+} from "../../message/cancellation.ts";
+import type { PartitionProcessor } from "../processor.ts";
+import type { Actor } from "../state/actor.ts";
+import { unavailabilityOf } from "../state/availability.ts";
+import type { PendingMessage } from "../state/pending-message.ts";
+
+export class CancelledHandlers {
+  readonly #host: PartitionProcessor;
+  /** For each actor, the `rootSeq` of the cancelled handlers whose notice waits in its mailbox. */
+  readonly #unaware = new WeakMap<Actor, Set<number>>();
+  /** Ordered on the `servedMs` clock. A handler that has ended stays here until its deadline, without its message. */
+  readonly #deadlines = new MinHeap<{ readonly actor: Actor; readonly rootSeq: number }>();
+
+  constructor(host: PartitionProcessor) {
+    this.#host = host;
+  }
+
+  get nextTickMs(): number {
+    return this.#deadlines.minKey;
+  }
+
+  /** Called right after the entry that cancels the handler, whose reserved space includes the notice. */
+  begin(actor: Actor, rootSeq: number): void {
+    const { state, mail } = this.#host;
+    const notice = encodeCancellationNotice(actor.address, rootSeq);
+    if (actor.agent.isEphemeral) mail.delivered(state.deliver(notice, 0, notice.length, -1));
+    else mail.accept(SOURCE_SYSTEM, 0, 0, notice, 0, notice.length);
+    this.#unaware.getOrInsert(actor, new Set()).add(rootSeq);
+    this.#failAsks(actor);
+  }
+
+  /** Called for each actor when the partition is opened. */
+  resume(actor: Actor): void {
+    for (const { rootSeq, isCancelled } of actor.handlers.values()) {
+      if (!isCancelled) continue;
+      const isNotice = (each: PendingMessage): boolean =>
+        each.rootSeq === rootSeq && isCancellationNotice(each.bytes, each.offset);
+      if (!Iterator.from(actor.answers).some(isNotice)) this.#startGrace(actor, rootSeq);
+      else this.#unaware.getOrInsert(actor, new Set()).add(rootSeq);
+    }
+    this.#failAsks(actor);
+  }
+
+  /** Called when a turn has been applied, if the actor has open handlers. */
+  afterTurn(actor: Actor, { rootSeq, bytes, offset }: PendingMessage): void {
+    const unaware = this.#unaware.get(actor);
+    if (unaware === undefined) return;
+    if (isCancellationNotice(bytes, offset) && unaware.delete(rootSeq))
+      this.#startGrace(actor, rootSeq);
+    for (const seq of unaware) if (!actor.handlers.has(seq)) unaware.delete(seq);
+    if (unaware.size === 0) this.#unaware.delete(actor);
+    else this.#failAsks(actor);
+  }
+
+  #failAsks(actor: Actor): void {
+    const unaware = this.#unaware.get(actor);
+    if (unaware === undefined) return;
+    for (const ask of actor.asks.values())
+      if (unaware.has(ask.rootSeq) && !ask.isShielded) this.#host.mail.failures.cancelAsk(ask);
+  }
+
+  #startGrace(actor: Actor, rootSeq: number): void {
+    this.#deadlines.push(this.#host.clock.servedMs() + graceMsOf(actor), { actor, rootSeq });
+  }
+
+  tick(): void {
+    const host = this.#host;
+    while (this.#deadlines.minKey <= host.clock.servedMs() && !host.frames.hasWaiting) {
+      const { actor, rootSeq } = this.#deadlines.pop()!;
+      if (!actor.handlers.has(rootSeq)) continue;
+      if (unavailabilityOf(actor.agent, actor) !== undefined || host.oldWork.holdMs > 0) {
+        this.#startGrace(actor, rootSeq);
+        continue;
+      }
+      const reason = `${CANCELLED.reason}, and the node has ended its handler after ${graceMsOf(actor)} ms (spec.cancelGraceMs)`;
+      host.ports.logError(actor.address, `${CANCELLED.code}: ${reason}`);
+      const fields = { actor: actor.address, handler: rootSeq, code: CANCELLED.code, reason };
+      host.control({ kind: "end-handlers", atMs: host.clock.nowMs(), ...fields });
+    }
+  }
+}
+
+function graceMsOf({ revision }: Actor): number {
+  return revision.manifest.cancelGraceMs ?? CANCEL_GRACE_DEFAULT_MS;
+}

@@ -1,0 +1,352 @@
+/** An agent whose jobs are cancelled, the server that it calls, and the tests that hold for each SDK with promises. */
+import { once } from "node:events";
+import { createServer, type ServerResponse } from "node:http";
+import type { AddressInfo } from "node:net";
+import { expect, test } from "vitest";
+import type { CaxtonClient } from "../../sdk/client-ts/index.ts";
+import { CancelOutcome } from "../../src/gen/caxton/v1/message.ts";
+import { type KitNode, manifestOf } from "../web/kit-node.ts";
+import { until } from "./until.ts";
+
+/** Like the SDKs of model providers, it retries each failed call, and ignores the name of the error. */
+const PACKAGE = `
+export async function call(url, delayMs) {
+  for (let attempt = 1; ; attempt++) {
+    try { return await fetch(url); } catch (cause) {
+      if (attempt === 3) throw new Error("Connection error.", { cause });
+      await new Promise((resolve) => setTimeout(resolve, delayMs));
+    }
+  }
+}`;
+
+/** A message is `verb name argument`. The actor with the key `name` keeps the notes of the job. */
+const TYPESCRIPT = `
+import { call } from "model";
+const notes = [];
+export async function onMessage({ text }, ctx) {
+  const [verb, name, argument] = text.split(" ");
+  const at = (key) => "default/" + ctx.agent + "/" + key;
+  const url = (path) => ctx.config("server") + "/" + path + "/" + name;
+  const note = (text) => ctx.ask(at(name), "note - " + text);
+  const below = (level, options) => ctx.ask(at(name + level), "chain " + name + " " + level, { timeoutMs: 1e9, ...options });
+  if (verb === "note") return void notes.push(argument);
+  if (verb === "notes") return notes;
+  if (verb === "fail") throw new Error("broken at " + Date.now());
+  if (verb === "chain") {
+    try { await (argument === "0" ? fetch(url("hang")) : below(argument - 1)); }
+    finally {
+      await note("asked" + argument);
+      await fetch(url("undo" + argument), { method: "POST" });
+      ctx.send(at(name), "note - sent" + argument);
+    }
+  }
+  if (verb === "waits") {
+    const waits = [fetch(url("hang")), ctx.sleep(1e9), ctx.event("e", { timeoutMs: 1e9 }).message];
+    const results = await Promise.allSettled(waits);
+    const later = await Promise.allSettled([fetch(url("late")), ctx.sleep(1), note("late")]);
+    const all = [...results, ...later].every(({ reason }) => reason === ctx.signal.reason);
+    return all && ctx.signal.reason.code + " " + ctx.signal.reason.name;
+  }
+  if (verb === "stream") {
+    const reader = (await fetch(url("endless"))).body.getReader();
+    const { value } = await reader.read();
+    try { await Promise.all([fetch(url("hang")), ctx.sleep(1e9)]); } catch { return value; }
+  }
+  if (verb === "ignore") {
+    try { await fetch(url("hang")); } catch { await ctx.sleep(1e9); }
+  }
+  if (verb === "botch") {
+    try { await fetch(url("hang")); } finally { ctx.send(at(name), "note - sent"); throw new Error("botched"); }
+  }
+  if (verb === "shield" || verb === "saga") {
+    const pay = async () => { await fetch(url("hang")); await note("paid"); };
+    if (verb === "shield") await ctx.shield(pay);
+    else try { throw new Error("failed"); } catch { await pay(); }
+    await fetch(url("late"));
+  }
+  if (verb === "abandon") {
+    const controller = new AbortController();
+    const asked = below(0, { signal: controller.signal, cancel: argument !== "keep" });
+    await fetch(url("gate"));
+    controller.abort();
+    if (argument === "uncaught") await asked;
+    return asked.catch(() => "abandoned");
+  }
+  if (verb === "retry") await Promise.all([call(url("hang"), 1), call(url("hang"), 200).catch(() => note("ended"))]);
+  if (verb === "callback") await fetch(url("hang")).catch(() => note("caught")).finally(async () => { await note("one"); await note("two"); });
+  if (verb === "leak") {
+    const parse = async () => { try { JSON.parse("{"); } catch { await note("caught"); } };
+    await parse();
+    await fetch(url("hang"));
+  }
+}`;
+
+const PYTHON = `
+import asyncio, time
+
+notes = []
+
+async def handle(message, ctx):
+    verb, name, argument = [*message.text.split(), "", ""][:3]
+    at = lambda key: f"default/{ctx.agent}/{key}"
+    fetch = lambda path, **options: ctx.fetch(f"{ctx.config('server')}/{path}/{name}", **options)
+    note = lambda text: ctx.ask(at(name), f"note - {text}")
+    below = lambda level, **options: ctx.ask(at(f"{name}{level}"), f"chain {name} {level}", timeout=None, **options)
+    if verb == "note":
+        notes.append(argument)
+    if verb == "notes":
+        return notes
+    if verb == "fail":
+        raise ValueError(f"broken at {time.time()}")
+    if verb == "chain":
+        try:
+            await (fetch("hang") if argument == "0" else below(int(argument) - 1))
+        finally:
+            await note(f"asked{argument}")
+            await fetch(f"undo{argument}", method="POST")
+            ctx.send(at(name), f"note - sent{argument}")
+    if verb == "waits":
+        waits = [asyncio.ensure_future(each) for each in (fetch("hang"), ctx.sleep(1e6), ctx.event("e", timeout=None).message, asyncio.Event().wait())]
+        try:
+            await asyncio.gather(*waits, return_exceptions=True)
+            await fetch("late")
+        except asyncio.CancelledError:
+            return ctx.cancelled and all(each.cancelled() for each in waits) and "MESSAGE_CANCELLED AbortError"
+    if verb == "stream":
+        parts = (await fetch("endless", stream=True)).parts()
+        first = await anext(parts) or await anext(parts)
+        try:
+            await asyncio.gather(fetch("hang"), anext(parts))
+        except asyncio.CancelledError:
+            return first
+    if verb == "ignore":
+        try:
+            await fetch("hang")
+        except asyncio.CancelledError:
+            await ctx.sleep(1e6)
+    if verb == "botch":
+        try:
+            await fetch("hang")
+        finally:
+            ctx.send(at(name), "note - sent")
+            raise ValueError("botched")
+    if verb in ("shield", "saga"):
+        async def pay():
+            await fetch("hang")
+            await note("paid")
+        if verb == "shield":
+            with ctx.shield():
+                await pay()
+        else:
+            try:
+                raise ValueError
+            except ValueError:
+                await asyncio.gather(pay())
+        await fetch("late")
+    if verb == "abandon":
+        asked = below(0, cancel=argument != "keep")
+        await fetch("gate")
+        asked.cancel()
+        if argument == "uncaught":
+            raise ValueError
+        return "abandoned"
+    if verb == "group":
+        async def step(text):
+            try:
+                await fetch("hang")
+            finally:
+                await note(f"{text}1")
+                await note(f"{text}2")
+        stray = asyncio.create_task(step("stray"))
+        async with asyncio.TaskGroup() as group:
+            group.create_task(step("a"))
+            group.create_task(step("b"))
+`;
+
+const FILES = {
+  typescript: { "index.ts": TYPESCRIPT, "node_modules/model/index.js": PACKAGE },
+  python: { "agent.py": PYTHON },
+};
+
+export const CANCELLED = { code: "MESSAGE_CANCELLED" };
+
+/** Stands for a model. It answers `/hang` and `/gate` only when a test says so, and never ends `/endless`. */
+export class JobServer {
+  url = "";
+  readonly #calls = new Map<string, ServerResponse[]>();
+  readonly #server = createServer((request, response) => {
+    const path = request.url!.slice(1);
+    this.#calls.set(path, [...this.calls(path), response]);
+    if (path.startsWith("endless")) response.write("first");
+    else if (!/^(hang|gate)/.test(path)) response.end();
+  });
+
+  async start(): Promise<void> {
+    await once(this.#server.listen(0, "127.0.0.1"), "listening");
+    this.url = `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
+  }
+
+  stop(): void {
+    this.#server.close().closeAllConnections();
+  }
+
+  calls(path: string): ServerResponse[] {
+    return this.#calls.get(path) ?? [];
+  }
+
+  async called(path: string, times = 1): Promise<ServerResponse> {
+    await until(() => this.calls(path).length >= times);
+    return this.calls(path).at(-1)!;
+  }
+
+  closed(path: string): Promise<void> {
+    return until(() => this.calls(path).every(({ closed }) => closed));
+  }
+}
+
+export class Jobs {
+  readonly server = new JobServer();
+  readonly #node: { readonly client: CaxtonClient };
+  readonly #language: keyof typeof FILES;
+
+  constructor(node: { readonly client: CaxtonClient }, language: keyof typeof FILES) {
+    this.#node = node;
+    this.#language = language;
+  }
+
+  async deploy(agent: string, spec: object = {}): Promise<void> {
+    const { url } = this.server;
+    const own = { config: { server: url }, egress: [{ host: url, idempotent: true }], ...spec };
+    const value = { language: this.#language, files: FILES[this.#language] };
+    const manifest = manifestOf(agent, own);
+    await this.#node.client.deploy({ manifest, source: { $case: "bundle", value } });
+  }
+
+  /** Starts a job at the actor `NAME-lead`, with the id NAME. Resolves with its reply or its error. */
+  start(text: string, agent = "job"): Promise<unknown> {
+    const id = text.split(" ")[1]!;
+    const asked = this.#node.client.ask(`default/${agent}/${id}-lead`, text, { id });
+    return asked.then(
+      (reply) => reply.text,
+      (error: unknown) => error,
+    );
+  }
+
+  async cancel(id: string, agent = "job"): Promise<CancelOutcome> {
+    const receiver = `default/${agent}/${id}-lead`;
+    return (await this.#node.client.messages.cancelMessage({ receiver, id })).outcome;
+  }
+
+  /** Cancels the job when it waits for the model. Resolves with its reply or its error. */
+  async cancelled(text: string, agent = "job", calls = 1): Promise<unknown> {
+    const name = text.split(" ")[1]!;
+    const result = this.start(text, agent);
+    await this.server.called(`hang/${name}`, calls);
+    expect(await this.cancel(name, agent)).toBe(CancelOutcome.STOPPING);
+    return result;
+  }
+
+  async notes(name: string, agent = "job"): Promise<string[]> {
+    return (await this.#node.client.ask(`default/${agent}/${name}`, "notes")).json<string[]>();
+  }
+
+  /** Expects each level of a `chain` to have compensated once, and the model's connection to be closed. */
+  async expectUndone(name: string, levels: number, agent = "job"): Promise<void> {
+    const all = Array.from({ length: levels }, (_, level) => [`asked${level}`, `sent${level}`]);
+    await until(async () => (await this.notes(name, agent)).length >= 2 * levels);
+    expect((await this.notes(name, agent)).sort()).toEqual(all.flat().sort());
+    await this.server.closed(`hang/${name}`);
+  }
+
+  async deadLetters(agent = "job"): Promise<string[]> {
+    const request = { namespace: "default", agent };
+    const { deadLetters } = await this.#node.client.deadLetters.listDeadLetters(request);
+    return deadLetters.map(({ code, message }) => `${code} ${message!.id}`);
+  }
+}
+
+/** The agent `job` must be deployed. */
+export function testCancellation(node: KitNode, jobs: Jobs): void {
+  const { server } = jobs;
+
+  test("a cancellation follows three levels of asks, and each level compensates once", async () => {
+    expect(await jobs.cancelled("chain deep 2")).toMatchObject(CANCELLED);
+    await jobs.expectUndone("deep", 3);
+    const calls = ["hang", "undo0", "undo1", "undo2"].map((path) => server.calls(`${path}/deep`));
+    expect(calls.map(({ length }) => length)).toEqual([1, 1, 1, 1]);
+    expect(await jobs.cancel("deep")).toBe(CancelOutcome.FINISHED);
+    expect(await jobs.deadLetters()).toEqual([]);
+  });
+
+  test("all waits end, and the handler makes no further call", async () => {
+    expect(await jobs.cancelled("waits all")).toBe("MESSAGE_CANCELLED AbortError");
+    const { waits } = await node.client.actors.getActor({ address: "default/job/all-lead" });
+    expect([server.calls("late/all"), await jobs.notes("all")]).toEqual([[], []]);
+    expect(waits.filter(({ kind }) => !kind.endsWith("HTTP"))).toEqual([]);
+  });
+
+  test("a response that is arriving is closed, and the handler can reply with what it has", async () => {
+    expect(await jobs.cancelled("stream partial")).toBe("first");
+    await server.closed("endless/partial");
+  });
+
+  test("an error during the compensation undoes nothing, and is logged", async () => {
+    expect(await jobs.cancelled("botch botched")).toMatchObject(CANCELLED);
+    await expect.poll(() => jobs.notes("botched")).toEqual(["sent"]);
+    await until(() => node.server.lines.some((line) => /cancelled handler.*botched/.test(line)));
+  });
+
+  test.each(["shield", "saga"])("%s: shielded code that is running finishes", async (verb) => {
+    const result = jobs.start(`${verb} ${verb}`);
+    const call = await server.called(`hang/${verb}`);
+    expect(await jobs.cancel(verb)).toBe(CancelOutcome.STOPPING);
+    expect(await jobs.cancel(verb)).toBe(CancelOutcome.STOPPING);
+    call.end();
+    expect(await result).toMatchObject(CANCELLED);
+    expect([await jobs.notes(verb), server.calls(`late/${verb}`)]).toEqual([["paid"], []]);
+  });
+
+  test("a handler that goes on is ended after its grace period, and leaves a dead letter", async () => {
+    await jobs.deploy("stubborn", { cancelGraceMs: 100 });
+    expect(await jobs.cancelled("ignore deaf", "stubborn")).toMatchObject({
+      ...CANCELLED,
+      message: expect.stringContaining("spec.cancelGraceMs") as string,
+    });
+    expect(await jobs.deadLetters("stubborn")).toEqual(["MESSAGE_CANCELLED deaf"]);
+    expect(await jobs.notes("deaf-lead", "stubborn")).toEqual([]);
+  });
+
+  test.each(["caught", "uncaught"])(
+    "an ask with `cancel` cancels its receiver when it is given up (%s)",
+    async (name) => {
+      await jobs.deploy("leaving", { attemptsMax: 1 });
+      const result = jobs.start(`abandon ${name} ${name}`, "leaving");
+      await server.called(`hang/${name}`);
+      (await server.called(`gate/${name}`)).end();
+      expect(await result).toEqual(name === "caught" ? "abandoned" : expect.any(Error));
+      await jobs.expectUndone(name, 1, "leaving");
+    },
+  );
+
+  test("without `cancel`, the receiver of an abandoned ask goes on", async () => {
+    const result = jobs.start("abandon kept keep");
+    const call = await server.called("hang/kept");
+    (await server.called("gate/kept")).end();
+    expect(await result).toBe("abandoned");
+    const { actors } = node.client;
+    const lead = { address: "default/job/kept-lead" };
+    await until(async () => (await actors.getActor(lead)).waits.length === 0);
+    expect([await jobs.notes("kept"), call.closed]).toEqual([[], false]);
+    call.end();
+    await jobs.expectUndone("kept", 1);
+  });
+
+  test("a crash right after the cancellation loses and repeats no compensation", async () => {
+    void jobs.start("chain crash 2");
+    await server.called("hang/crash");
+    await jobs.cancel("crash");
+    await node.crash();
+    await jobs.expectUndone("crash", 3);
+    expect(await jobs.start("chain crash 2")).toMatchObject(CANCELLED);
+  });
+}

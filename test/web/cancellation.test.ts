@@ -1,0 +1,217 @@
+/** Cancels the messages of a TypeScript agent. */
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { connect } from "../../sdk/client-ts/index.ts";
+import { CancelOutcome } from "../../src/gen/caxton/v1/message.ts";
+import { CANCELLED, Jobs, testCancellation } from "../support/cancelled-jobs.ts";
+import { allAsleep, SLEEPY } from "../support/sleepy-servers.ts";
+import { until } from "../support/until.ts";
+import { KitNode } from "./kit-node.ts";
+
+const node = new KitNode();
+const jobs = new Jobs(node, "typescript");
+const { server } = jobs;
+
+async function cancel(receiver: string, id: string, more = {}): Promise<CancelOutcome> {
+  return (await node.client.messages.cancelMessage({ receiver, id, ...more })).outcome;
+}
+
+async function mailOf(address: string): Promise<number> {
+  return (await node.client.actors.getActor({ address })).actor!.mailboxMessages;
+}
+
+beforeAll(async () => {
+  await Promise.all([server.start(), node.start()]);
+  await jobs.deploy("job");
+});
+
+afterAll(async () => {
+  server.stop();
+  await node.stop();
+});
+
+testCancellation(node, jobs);
+
+test("the retries of a package make no call, also after the handler has ended", async () => {
+  expect(await jobs.cancelled("retry retried", "job", 2)).toMatchObject(CANCELLED);
+  await until(
+    async () => (await jobs.notes("retried")).length + server.calls("hang/retried").length > 2,
+  );
+  expect([await jobs.notes("retried"), server.calls("hang/retried").length]).toEqual([
+    ["ended"],
+    2,
+  ]);
+});
+
+test("the callbacks of a promise's catch and finally can compensate", async () => {
+  await jobs.cancelled("callback called");
+  expect(await jobs.notes("called")).toEqual(["caught", "one", "two"]);
+});
+
+test("the caller of a function that waits in a catch block is not shielded", async () => {
+  expect(await jobs.cancelled("leak leaked")).toMatchObject(CANCELLED);
+  await server.closed("hang/leaked");
+});
+
+describe("a message that has not begun", () => {
+  test("is removed from the middle of a mailbox, also across a crash", async () => {
+    const busy = "default/job/busy-lead";
+    void jobs.start("waits busy");
+    await server.called("hang/busy");
+    for (const id of ["a", "b", "c"]) await node.client.send(busy, `note - ${id}`, { id });
+    const asked = expect(node.client.ask(busy, "note - d", { id: "d" })).rejects;
+    const failed = asked.toMatchObject(CANCELLED);
+    await until(async () => (await mailOf(busy)) === 4);
+    for (const id of ["b", "d"]) expect(await cancel(busy, id)).toBe(CancelOutcome.REMOVED);
+    await failed;
+    await node.crash();
+    expect(await cancel(busy, "b")).toBe(CancelOutcome.FINISHED);
+    await jobs.cancel("busy");
+    expect(await jobs.notes("busy-lead")).toEqual(["a", "c"]);
+  });
+
+  test("is not retried, and the next one does not wait for its delay", async () => {
+    await jobs.deploy("failing", { backoff: { initialMs: 600_000, maxMs: 600_000 } });
+    const address = "default/failing/retried-lead";
+    await node.client.send(address, "fail", { id: "retried" });
+    await until(async () => (await node.client.actors.getActor({ address })).waits.length > 0);
+    expect(await jobs.cancel("retried", "failing")).toBe(CancelOutcome.REMOVED);
+    expect(await jobs.notes("retried-lead", "failing")).toEqual([]);
+    expect(await jobs.deadLetters("failing")).toEqual([]);
+  });
+
+  test("is refused if it arrives after its cancellation, also across a crash", async () => {
+    const early = "default/job/early";
+    expect(await cancel(early, "early")).toBe(CancelOutcome.NOT_FOUND);
+    await node.crash();
+    expect(await cancel(early, "early")).toBe(CancelOutcome.NOT_FOUND);
+    const { client } = node;
+    await expect(client.send(early, "note - a", { id: "early" })).rejects.toMatchObject(CANCELLED);
+    await expect(client.ask(early, "note - b", { id: "early" })).rejects.toMatchObject(CANCELLED);
+    expect(await jobs.notes("early")).toEqual([]);
+  });
+
+  test("is removed at the receiver if its asker is cancelled", async () => {
+    const worker = "default/job/queued0";
+    await node.client.send(worker, "waits blocker", { id: "blocker" });
+    const result = jobs.start("chain queued 1");
+    await until(async () => (await mailOf(worker)) === 1);
+    await jobs.cancel("queued");
+    expect(await result).toMatchObject(CANCELLED);
+    await until(async () => (await mailOf(worker)) === 0);
+    await cancel(worker, "blocker");
+    expect([await jobs.notes("queued0"), server.calls("hang/queued")]).toEqual([[], []]);
+  });
+});
+
+test("a client cancels only its own messages, unless it names the sender", async () => {
+  const lead = "default/job/foreign-lead";
+  const result = jobs.start("chain foreign 0");
+  await server.called("hang/foreign");
+  expect(await cancel(lead, "foreign", { client: "other" })).toBe(CancelOutcome.NOT_FOUND);
+  expect(await cancel(lead, "foreign", { sender: "other" })).toBe(CancelOutcome.NOT_FOUND);
+  const twin = connect({ endpoint: node.server.endpoint, client: "twin" });
+  onTestFinished(() => twin.close());
+  await twin.send(lead, "notes", { id: "foreign" });
+  await expect(cancel(lead, "foreign", { sender: "*" })).rejects.toThrow("2 senders");
+  expect(await cancel(lead, "foreign", { sender: "twin" })).toBe(CancelOutcome.REMOVED);
+  expect(await cancel(lead, "foreign", { sender: "*" })).toBe(CancelOutcome.STOPPING);
+  expect(await result).toMatchObject(CANCELLED);
+});
+
+test("an asker that is not cancelled itself gets the cancellation of its ask as a failure", async () => {
+  await jobs.deploy("asker", { attemptsMax: 1 });
+  const result = jobs.start("chain inner 1", "asker");
+  await server.called("hang/inner");
+  const address = "default/asker/inner0";
+  const [handler] = (await node.client.actors.getActor({ address })).waits;
+  await cancel(address, handler!.messageId, { sender: handler!.name });
+  expect(await result).toMatchObject({
+    code: "AGENT_FAILED",
+    message: expect.stringContaining(CANCELLED.code) as string,
+  });
+});
+
+test("deleting an actor cancels the receivers of its asks with `cancel`", async () => {
+  const result = jobs.start("abandon deleted cancel");
+  await server.called("hang/deleted");
+  await node.client.actors.deleteActor({ address: "default/job/deleted-lead" });
+  expect(await result).toMatchObject({ code: "ACTOR_DELETED" });
+  await jobs.expectUndone("deleted", 1);
+});
+
+test("the handlers of a suspended agent compensate when it is resumed", async () => {
+  const agent = { namespace: "default", name: "paused" };
+  await jobs.deploy("paused", { cancelGraceMs: 30_000 });
+  await node.client.send("default/paused/held-lead", "chain held 0", { id: "held" });
+  await server.called("hang/held");
+  await node.client.agents.suspendAgent(agent);
+  expect(await jobs.cancel("held", "paused")).toBe(CancelOutcome.STOPPING);
+  await server.closed("hang/held");
+  await node.crash();
+  await node.client.agents.resumeAgent(agent);
+  await jobs.expectUndone("held", 1, "paused");
+  expect(server.calls("hang/held")).toHaveLength(1);
+});
+
+test("one handler of a reentrant actor is cancelled, and the other goes on", async () => {
+  await jobs.deploy("many", { reentrant: true });
+  const ask = (name: string) => node.client.ask("default/many/x", `chain ${name} 0`, { id: name });
+  const [first, second] = [expect(ask("one")).rejects.toMatchObject(CANCELLED), ask("two")];
+  const [, call] = await Promise.all([server.called("hang/one"), server.called("hang/two")]);
+  await cancel("default/many/x", "one");
+  await first;
+  call.end();
+  expect((await second).text).toBe("");
+});
+
+test("ephemeral actors are cancelled like durable ones", async () => {
+  await jobs.deploy("light", { durability: "ephemeral" });
+  expect(await jobs.cancelled("chain light 2", "light")).toMatchObject(CANCELLED);
+  await jobs.expectUndone("light", 3, "light");
+  await node.crash();
+  expect(await jobs.notes("light", "light")).toEqual([]);
+});
+
+test("the history shows the turn of a cancellation, and replays it", async () => {
+  await jobs.cancelled("chain past 0");
+  const inputs: string[] = [];
+  const steps = node.client.history.streamActorHistory({ address: "default/job/past-lead" });
+  for await (const { step } of steps) if (step?.input) inputs.push(step.input.performative);
+  expect(inputs).toContain("cancel");
+});
+
+test.each([
+  [{ receiver: "", id: "a" }, "INVALID_ARGUMENT"],
+  [{ receiver: "default/job/a", id: "" }, "INVALID_ARGUMENT"],
+  [{ receiver: "default/job/a", id: "a", client: "a/b" }, "INVALID_ARGUMENT"],
+  [{ receiver: "default/job/a", id: "a", client: "a", sender: "b" }, "INVALID_ARGUMENT"],
+  [{ receiver: "default/job/a", id: "a", sender: "A/b" }, "INVALID_ADDRESS"],
+  [{ receiver: "default/absent/a", id: "a" }, "AGENT_NOT_FOUND"],
+])("refuses %j", async (request, code) => {
+  await expect(node.client.messages.cancelMessage(request)).rejects.toMatchObject({ code });
+});
+
+describe("sleeping actors", () => {
+  const sleepy = new KitNode(SLEEPY);
+  const its = new Jobs(sleepy, "typescript");
+
+  beforeAll(async () => {
+    await Promise.all([its.server.start(), sleepy.start()]);
+    await its.deploy("job");
+  });
+
+  afterAll(async () => {
+    its.server.stop();
+    await sleepy.stop();
+  });
+
+  test("pass a cancellation on after a restart", async () => {
+    await sleepy.client.send("default/job/asleep-lead", "chain asleep 3", { id: "asleep" });
+    await its.server.called("hang/asleep");
+    await its.notes("awake");
+    await allAsleep([sleepy.server], 4);
+    await sleepy.crash();
+    expect(await its.cancel("asleep")).toBe(CancelOutcome.STOPPING);
+    await its.expectUndone("asleep", 4);
+  });
+});
