@@ -28,6 +28,9 @@ async function repliesOf(key: string, lengths: readonly number[]): Promise<(numb
   // Its reply follows the others.
   await node.client.ask(address, "1");
   const answers = (await exchange.answers(lengths.length)).sort((a, b) => a.callId - b.callId);
+  for (const { result } of answers)
+    if (result?.$case === "failure")
+      expect(result.value.error!.message).toContain("2 times limits.messageBytesMax");
   return answers.map(outcomeOf).map((text) => (text.startsWith("x") ? text.length : text));
 }
 

@@ -1,7 +1,7 @@
 /** Contents that exceed a frame, with the default limits. */
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { createServer } from "node:http";
+import { createServer, type IncomingMessage, request as httpRequest } from "node:http";
 import type { AddressInfo } from "node:net";
 import { buffer } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
@@ -161,6 +161,20 @@ test("keeps the limits that a manifest sets", async () => {
       message: expect.stringContaining(Object.keys(limit)[0]!) as string,
     });
   }
+});
+
+test("a body keeps the size of its parts if a deployment lowers the limits meanwhile", async () => {
+  const http = [{ ...ANY_ROUTE, bodyBytesMax: 4 * MIB }];
+  await deploy("lowered", { http });
+  const headers = { expect: "100-continue" };
+  const upload = httpRequest(`${node.origin}/agents/default/lowered/any`, {
+    method: "POST",
+    headers,
+  });
+  await once(upload, "continue");
+  await deploy("lowered", { http, limits: { sentBytesMax: 0 } });
+  const [response] = (await once(upload.end(SOME), "response")) as [IncomingMessage];
+  expect(String(await buffer(response))).toBe("done");
 });
 
 test("a crash keeps the memory, the reply, the dead letter and the open call", async () => {

@@ -190,7 +190,8 @@ export class Exchange {
     const size = sizeOf(bytesOf(answer));
     const space = size === "large" ? max + LARGE_REPLIES * messageBytesMax : max;
     if (this.#unread[size] < UNREAD_BYTES_MAX || unread[size] < space) return answer;
-    const text = `The ask was handled, but its reply is dropped: the client has not read ${totalOf(this.#unread)} bytes of answers, and limits.inflightBytesMax leaves ${space} for such replies.`;
+    const more = size === "large" ? ` plus ${LARGE_REPLIES} times limits.messageBytesMax` : "";
+    const text = `The ask was handled, but its reply is dropped: the client has not read ${totalOf(this.#unread)} bytes of answers, and limits.inflightBytesMax${more} leaves ${space} for such replies.`;
     const error = new CaxtonError("OVERLOADED", text, { retryAfterMs: RETRY_AFTER_MS });
     const value = encodeFailure(error, this.#ports.incoming().origin.traceId);
     return { callId: answer.callId, result: { $case: "failure", value } };

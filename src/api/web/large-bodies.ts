@@ -23,7 +23,6 @@ import { CaxtonError } from "../../base/errors.ts";
 import type { ApiContext } from "../request.ts";
 import { clusterVersionOf } from "../service/granting.ts";
 import type { RouteTarget } from "./find-route.ts";
-import { SMALL_CONTENT_BYTES } from "../../base/config/message-limits.ts";
 import { PAGE_BYTES } from "../../base/quantities/units.ts";
 
 export interface BodyLimit {
@@ -56,19 +55,6 @@ export function partHeaderOf({ kernel }: ApiContext, agent: string): Record<stri
   return bytes < PART_BYTES_DEFAULT ? { [PART_BYTES_HEADER]: String(bytes) } : {};
 }
 
-/**
- * Returns the size of the largest body that goes to the actor as one message. A whole message needs more of the actor's memory than its parts, and
- * the author of a route with `bodyBytesMax` may have chosen that memory for parts.
- */
-function partBytesOf({ kernel }: ApiContext, { agent, route, bodyBytesMax }: RouteTarget): number {
-  const takesParts =
-    route.bodyBytesMax !== undefined && kernel.agents.hasFeature(agent, LARGE_BODIES_FEATURE);
-  const hasLargeContents = kernel.agents.manifestOf(agent)?.limits.sentBytesMax !== undefined;
-  return takesParts && hasLargeContents
-    ? Math.min(bodyBytesMax, SMALL_CONTENT_BYTES)
-    : bodyBytesMax;
-}
-
 export class LargeBodies {
   readonly #api: ApiContext;
   /** Resolves when the last request in an actor's queue is answered, by the actor's address. */
@@ -84,7 +70,7 @@ export class LargeBodies {
     message: AskInput,
     ask: (message: AskInput) => Promise<T>,
   ): Promise<T> {
-    if (message.content.length <= partBytesOf(this.#api, target)) return ask(message);
+    if (message.content.length <= target.partBytes) return ask(message);
     const { receiver } = message;
     const before = this.#queues.get(receiver);
     const answer = this.#sendLarge(target, message, before, ask);
@@ -157,8 +143,7 @@ class Upload {
 
   /** Resolves with the offset of the next part. */
   async #sendPart(at: number): Promise<number> {
-    const { agent, route } = this.#target;
-    const partBytes = partBytesOf(this.#api, this.#target);
+    const { agent, route, partBytes } = this.#target;
     const { content } = this.#request;
     const part = this.#part(at, content.subarray(at, at + partBytes));
     this.#hasBegun = true;
@@ -173,7 +158,7 @@ class Upload {
     const text =
       next === NO_BODY
         ? `The actor of ${agent} has no free memory for a body of ${content.length} bytes (limits.memoryPagesMax).`
-        : `The actor of ${agent} still runs a version that takes at most ${partBytes} bytes (limits.messageBytesMax).`;
+        : `The actor of ${agent} still runs a version that takes no body in parts, and this route sends a body above ${partBytes} bytes in parts.`;
     throw new CaxtonError("MESSAGE_TOO_LARGE", text);
   }
 

@@ -24,6 +24,7 @@ function message(
     route: route!,
     parameters: new Map(),
     bodyBytesMax: 100,
+    partBytes: 100,
     isDurable: true,
   };
   const empty = { method: "POST", headers: {}, body: Buffer.alloc(0) };
