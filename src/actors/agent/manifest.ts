@@ -4,7 +4,7 @@
  */
 import * as z from "zod";
 import type { NodeLimits } from "../../base/config/config-schema.ts";
-import { smallContentBytesMax } from "../../base/config/message-limits.ts";
+import { defaultMessageBytes, smallContentBytesMax } from "../../base/config/message-limits.ts";
 import { namesLimit } from "../../base/config/named-limits.ts";
 import { type Finding, hasCode, invalidManifest } from "../../base/errors.ts";
 import { deepFreeze } from "../../base/config/schema.ts";
@@ -205,7 +205,10 @@ const limitsSchema = z
       MAILBOX_BYTES,
       `Bytes of unhandled messages and open handlers of all actors of the agent in one partition. For messages from agents, only the unhandled ones count: durable senders wait at three quarters, and what still exceeds the limit becomes a dead letter. If it is not set, that happens only ${MAILBOX_RESERVE_BYTES / MIB} MiB later.`,
     ),
-    messageBytesMax: nodeBound("messageBytesMax", "Content of one message."),
+    messageBytesMax: nodeBound(
+      "messageBytesMax",
+      "Content of one message. If you set sentBytesMax, the default is at most half of that.",
+    ),
     effectsBytesMax: nodeBound("effectsBytesMax", "Effects of one turn."),
     sentBytesMax: z.int().min(0).optional().meta({
       description:
@@ -383,9 +386,11 @@ export function compileManifest(text: string, node: NodeBounds, isScript = false
   const { messageBytesMax, effectsBytesMax, mailboxBytesMax } = limits;
   const sentBytesMax = sent ?? (effectsBytesMax === undefined ? node.sentBytesMax : 0);
   const hasReserve = sentBytesMax > 0 && !namesLimit(text, "mailboxBytesMax");
+  // The node's `messageBytesMax` is either fitted to its `sentBytesMax` already, or the operator's choice.
+  const sendable = sent === undefined ? sentBytesMax : defaultMessageBytes(sent);
   const largestMessage =
     sentBytesMax > 0
-      ? Math.min(node.messageBytesMax, sentBytesMax, mailboxBytesMax)
+      ? Math.min(node.messageBytesMax, sendable, mailboxBytesMax)
       : smallContentBytesMax(node);
   const fuelBound = fuelBoundOf(spec, isScript);
   const { findings: flagFindings, ...flags } = compileFlags(spec.flags);

@@ -38,14 +38,17 @@ export function messageLimits(
   const isOff = given.effectsBytesMax !== undefined || fitting <= usual.effectsBytesMax;
   const sentBytesMax = given.sentBytesMax ?? (isOff ? 0 : fitting);
   const { inflightBytesMax = Infinity, receivingBytesMax = Infinity } = given;
-  // A turn can both pass its message on and reply with it.
-  const half = Math.floor(sentBytesMax / 2);
-  const allowed = Math.min(usual.messageBytesMax, half, inflightBytesMax, receivingBytesMax);
+  const allowed = Math.min(usual.messageBytesMax, inflightBytesMax, receivingBytesMax);
   return {
-    messageBytesMax: given.messageBytesMax ?? Math.max(SMALL_CONTENT_BYTES, allowed),
+    messageBytesMax: given.messageBytesMax ?? defaultMessageBytes(sentBytesMax, allowed),
     effectsBytesMax: given.effectsBytesMax ?? usual.effectsBytesMax,
     sentBytesMax,
   };
+}
+
+/** Returns the default of `messageBytesMax` of a node or a manifest. A turn can both pass such a message on and reply with it. */
+export function defaultMessageBytes(sentBytesMax: number, allowed = Infinity): number {
+  return Math.max(SMALL_CONTENT_BYTES, Math.min(Math.floor(sentBytesMax / 2), allowed));
 }
 
 /** Returns the limit for a content that must fit into a frame: of a NATS client, or of an agent that can't send large contents. */

@@ -35,6 +35,17 @@ describe("compileManifest", () => {
     },
   );
 
+  test.for([
+    ["{sentBytesMax: 8MiB}", 4_194_304],
+    ["{sentBytesMax: 8MiB, messageBytesMax: 8MiB}", 8_388_608],
+    ["{sentBytesMax: 8MiB, mailboxBytesMax: 1MiB}", 1_048_576],
+    ["{sentBytesMax: 300000}", 262_144],
+    ["{sentBytesMax: 128MiB}", 33_554_432],
+  ] as const)("with the limits %s, a message may have %i bytes", ([given, bytes]) => {
+    const manifest = compileManifest(`${MINIMAL}spec: {limits: ${given}}`, limits);
+    expect(manifest.limits.messageBytesMax).toBe(bytes);
+  });
+
   test.for(["9007199254740992", "1000000000000000000000", "1e30", "0.1"])(
     "keeps the content %s",
     (value) => {
