@@ -2,9 +2,8 @@
 import { setTimeout as wait } from "node:timers/promises";
 import { Queue } from "../../../base/collections/queue.ts";
 import { CaxtonError, ensureError } from "../../../base/errors.ts";
-import type { Log } from "../../../storage/index.ts";
 import type { MessageEvent, MessageFilter, Subscriber } from "../../contract/watch.ts";
-import { readWhole } from "../../log/read-parts.ts";
+import { type PartsLog, readWhole } from "../../log/read-parts.ts";
 import { isStub } from "../../message/content-parts.ts";
 import { decodeMessage } from "../../message/envelope.ts";
 
@@ -44,7 +43,7 @@ export async function deliverWhenRead<E>(
 export class WholeMessages implements LoggedSubscriber {
   readonly filter: MessageFilter;
   readonly #subscriber: Subscriber<MessageFilter, MessageEvent>;
-  readonly #log: Pick<Log, "readRanges">;
+  readonly #log: PartsLog;
   readonly #leave: () => void;
   readonly #waiting = new Queue<LoggedEvent>();
   #waitingBytes = 0;
@@ -55,7 +54,7 @@ export class WholeMessages implements LoggedSubscriber {
   /** `leave` ends the subscription. */
   constructor(
     subscriber: Subscriber<MessageFilter, MessageEvent>,
-    log: Pick<Log, "readRanges">,
+    log: PartsLog,
     leave: () => void,
   ) {
     this.filter = subscriber.filter;

@@ -19,10 +19,9 @@ import { unavailable } from "../unavailable.ts";
 import type { WorkerPool } from "../worker-pool.ts";
 import { randomUUID } from "node:crypto";
 import { Batches } from "../../../base/collections/batches.ts";
-import { CaxtonError, type ErrorCode, ERRORS } from "../../../base/errors.ts";
+import { CaxtonError, type ErrorCode, ERRORS, hasCode } from "../../../base/errors.ts";
 import type { NodeLimits } from "../../../base/config/config-schema.ts";
 import { SMALL_MESSAGE_BYTES_MAX } from "../../../base/config/limit-bounds.ts";
-import type { Log } from "../../../storage/index.ts";
 import { isOverShare } from "../../../base/reserved-share.ts";
 import {
   agentOf,
@@ -52,7 +51,7 @@ import {
   encodeEnvelope,
 } from "../../message/envelope.ts";
 import { isStub } from "../../message/content-parts.ts";
-import { readWhole } from "../../log/read-parts.ts";
+import { type PartsLog, readWhole } from "../../log/read-parts.ts";
 import { REPLY_GONE } from "../../partition/state/client-ids.ts";
 import { SubmissionRows, unpackResults } from "../../worker/client-rows.ts";
 import type { ClientResults } from "../../worker/from-worker.ts";
@@ -90,7 +89,7 @@ export interface LocalPartitionsPorts {
   readonly pool: WorkerPool;
   readonly partitions: number;
   readonly limits: NodeLimits;
-  readonly log: Pick<Log, "readRanges">;
+  readonly log: PartsLog;
   readonly health: NodeHealth;
   readonly outputs: Pick<RecentOutputs, "answer">;
   /** Undefined without a cluster. */
@@ -367,9 +366,18 @@ export class LocalPartitions implements PartitionCalls {
         request,
         envelope ? { ...result, envelope } : { ...result, kind: "failure", ...REPLY_GONE },
       );
-    } catch {
-      // The caller retries the ask with its id, and gets the reply then.
-      request.reject(unavailable(request.partition));
+    } catch (error) {
+      if (hasCode(error, "STORAGE_CORRUPT")) {
+        this.finish(request, {
+          ...result,
+          kind: "failure",
+          code: error.code,
+          reason: error.message,
+        });
+      } else {
+        // The caller retries the ask with its id, and gets the reply then.
+        request.reject(unavailable(request.partition));
+      }
     }
   }
 
