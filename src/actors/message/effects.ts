@@ -190,6 +190,32 @@ export function sentMessageAt(bytes: Buffer, effect: number): number | undefined
   return isAsk ? effect + EFFECT_ASK_HEADER_BYTES : undefined;
 }
 
+/** Returns a copy of the sending effect at `at`, with another envelope. */
+export function withEnvelope(bytes: Buffer, at: number, envelope: Buffer): Buffer {
+  const envelopeAt = sentMessageAt(bytes, at)!;
+  // Effects are padded with zeros to a multiple of 4 bytes.
+  const effect = Buffer.alloc((envelopeAt - at + envelope.length + 3) & ~3);
+  envelope.copy(effect, bytes.copy(effect, 0, at, envelopeAt));
+  effect.writeUInt32LE(effect.length, 0);
+  return effect;
+}
+
+/** Returns a copy of the effects in a range, in which some are replaced. `replacements` is ordered by offset. */
+export function replaceEffects(
+  bytes: Buffer,
+  replacements: Iterable<readonly [at: number, effect: Buffer]>,
+  from = 0,
+  to = bytes.length,
+): Buffer {
+  const pieces: Buffer[] = [];
+  let rest = from;
+  for (const [at, effect] of replacements) {
+    pieces.push(bytes.subarray(rest, at), effect);
+    rest = at + bytes.readUInt32LE(at);
+  }
+  return Buffer.concat([...pieces, bytes.subarray(rest, to)]);
+}
+
 /** Returns key and value of a state change, or topic and content of an event. */
 export function keyedEffect(bytes: Buffer, at: number): { key: string; value: Buffer } {
   const keyAt = at + EFFECT_KEYED_HEADER_BYTES;

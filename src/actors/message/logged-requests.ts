@@ -12,6 +12,8 @@ import {
   EFFECT_AT_KIND,
   EFFECT_AT_NUMBER,
   EFFECT_SHORT_REQUEST,
+  replaceEffects,
+  withEnvelope,
 } from "./effects.ts";
 import { AT_CONTENT_BYTES, AT_CORRELATION, AT_TOTAL, envelopeParts } from "./envelope.ts";
 import { servedByNode } from "./served-by-node.ts";
@@ -36,18 +38,16 @@ export function shortenRequests(
 ): ShortenedEffects | undefined {
   if (to - from <= WHOLE_REQUEST_BYTES_MAX) return undefined;
   const requests = new Map<number, Buffer>();
-  const pieces: Buffer[] = [];
-  let rest = from;
+  const short = new Map<number, Buffer>();
   for (let at = from; at < to; at += bytes.readUInt32LE(at)) {
     if (!isLongRequest(bytes, at)) continue;
     const envelope = at + EFFECT_ASK_HEADER_BYTES;
     const number = Number(bytes.readBigUInt64LE(envelope + AT_CORRELATION));
     requests.set(number, ownCopyOf(bytes, envelope, bytes.readUInt32LE(envelope)));
-    pieces.push(bytes.subarray(rest, at), shortened(bytes, at));
-    rest = at + bytes.readUInt32LE(at);
+    short.set(at, shortened(bytes, at));
   }
   if (requests.size === 0) return undefined;
-  return { effects: Buffer.concat([...pieces, bytes.subarray(rest, to)]), requests };
+  return { effects: replaceEffects(bytes, short, from, to), requests };
 }
 
 function isLongRequest(bytes: Buffer, at: number): boolean {
@@ -60,13 +60,9 @@ function isLongRequest(bytes: Buffer, at: number): boolean {
 function shortened(bytes: Buffer, at: number): Buffer {
   const envelope = startOfRequest(bytes, at + EFFECT_ASK_HEADER_BYTES);
   const contentBytes = bytes.readUInt32LE(at + EFFECT_ASK_HEADER_BYTES + AT_CONTENT_BYTES);
-  // Effects are padded with zeros to a multiple of 4 bytes.
-  const effect = Buffer.alloc((EFFECT_ASK_HEADER_BYTES + envelope.length + 3) & ~3);
-  bytes.copy(effect, 0, at, at + EFFECT_ASK_HEADER_BYTES);
-  effect.writeUInt32LE(effect.length, 0);
+  const effect = withEnvelope(bytes, at, envelope);
   effect[EFFECT_AT_KIND] = EFFECT_SHORT_REQUEST;
   effect.writeUInt32LE(contentBytes - START_BYTES, EFFECT_AT_NUMBER);
-  envelope.copy(effect, EFFECT_ASK_HEADER_BYTES);
   return effect;
 }
 

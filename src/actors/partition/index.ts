@@ -84,7 +84,14 @@ export { isMailboxCode } from "./state/quota-use.ts";
 export { UNRESTORED_NAMES_MAX } from "./state/restore-outcome.ts";
 export { FIRST_NUMBERS, NUMBERS_PER_ROUTER, type SendTicket } from "./state/routed-sends.ts";
 export { socketIn, type StoredSocket } from "./state/socket-keys.ts";
-export { logPosition, NO_TURN, offsetOf, sequenceOf, TurnIndex } from "./state/turn-index.ts";
+export {
+  logPosition,
+  NO_TURN,
+  offsetOf,
+  rangeAt,
+  sequenceOf,
+  TurnIndex,
+} from "./state/turn-index.ts";
 export { TURN_METRICS_LENGTH, turnCounts } from "./state/turn-metrics.ts";
 export { HostFailure } from "./turns/host-failures.ts";
 export { replayedHandler, replayHandlers } from "./turns/open-handlers.ts";

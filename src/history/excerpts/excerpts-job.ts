@@ -12,10 +12,10 @@ import {
 import {
   type AgentShare,
   dropSleepers,
-  offsetOf,
   type PartitionState,
   type PendingMessage,
   type RangeSource,
+  rangeAt,
   sequenceOf,
 } from "../../actors/partition/index.ts";
 import { type CursorPorts, recoveryAt, revisionsIn } from "../rebuild/partition-cursor.ts";
@@ -229,7 +229,7 @@ class NamespaceSplitter {
     for (const { position, length } of [...message.parts, own]) {
       const sequence = sequenceOf(position);
       if (sequence <= this.#request.start.stateFrameNo && sequence >= this.#recovery.state.logFloor)
-        olderRanges.push({ sequence, offset: offsetOf(position), length });
+        olderRanges.push(rangeAt(position, length));
     }
   }
 }

@@ -11,11 +11,10 @@ import {
   durableCheckpoint,
   type DurableCheckpoint,
   type LogEnd,
-  offsetOf,
   type PartitionLogEnd,
   type PartitionState,
   sentOf,
-  sequenceOf,
+  rangeAt,
   splitState,
   writeCheckpoint,
 } from "../../actors/partition/index.ts";
@@ -203,11 +202,5 @@ async function inFlight(
   const entries = [...state.outboxes].flatMap(([destination, outbox]) =>
     outbox.from(accepted[destination]! + 1, Infinity),
   );
-  return frames.read(
-    entries.map(({ position, length }) => ({
-      sequence: sequenceOf(position),
-      offset: offsetOf(position),
-      length,
-    })),
-  );
+  return frames.read(entries.map(({ position, length }) => rangeAt(position, length)));
 }
