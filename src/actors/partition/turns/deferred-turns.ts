@@ -10,7 +10,12 @@ import { uint32At } from "../../../base/bytes.ts";
 import { TURN_OVERHEAD_BYTES } from "../../../storage/frame-codec.ts";
 import { LOG_WARN } from "../../contract/watch.ts";
 import { contentBytesOf, partsOf, sparedBytes } from "../../message/content-parts.ts";
-import { effectOffsets, sentMessageAt } from "../../message/effects.ts";
+import {
+  effectOffsets,
+  replaceEffects,
+  sentMessageAt,
+  withEnvelope,
+} from "../../message/effects.ts";
 import { FLAG_CLIENT } from "../../message/envelope-codes.ts";
 import { envelopeFlags, receiverOf } from "../../message/envelope.ts";
 import { servedByNode } from "../../message/served-by-node.ts";
@@ -46,10 +51,9 @@ interface Retry {
   mustWait: boolean;
 }
 
-/** A message that a turn sends, and the range of its effect. */
+/** A message that a turn sends, and the offset of its effect. */
 interface Sent extends LargeMessage {
   readonly at: number;
-  readonly envelopeAt: number;
 }
 
 export class DeferredTurns {
@@ -73,7 +77,10 @@ export class DeferredTurns {
     this.#turns.set(actor, deferred);
     const large = this.#largest(actor, effects);
     this.#upload(deferred, large, [], (stubs) => {
-      const logged = withStubs(effects, large, stubs);
+      const logged = replaceEffects(
+        effects,
+        large.map(({ at }, i) => [at, withEnvelope(effects, at, stubs[i]!)]),
+      );
       const { state } = this.#host;
       const isUsable = (sent: Sent, i: number): boolean =>
         this.#routeOf(actor, sent.envelope).receiver === sent.receiver &&
@@ -145,7 +152,7 @@ export class DeferredTurns {
       if (excess <= 0 || spared === 0) break;
       excess -= spared;
       const envelope = effects.subarray(envelopeAt, envelopeAt + uint32At(effects, envelopeAt));
-      chosen.push({ ...this.#routeOf(actor, envelope), at, envelopeAt });
+      chosen.push({ ...this.#routeOf(actor, envelope), at });
     }
     return chosen.sort((a, b) => a.at - b.at);
   }
@@ -229,19 +236,4 @@ export class DeferredTurns {
     this.#host.mail.parts.abort(stubs);
     if (this.#turns.get(deferred.actor) === deferred) this.drop(deferred.actor);
   }
-}
-
-/** Returns the effects with a stub in place of each of the messages. */
-function withStubs(effects: Buffer, messages: readonly Sent[], stubs: readonly Buffer[]): Buffer {
-  const pieces: Buffer[] = [];
-  let rest = 0;
-  for (const [i, { at, envelopeAt }] of messages.entries()) {
-    // Effects are padded with zeros to a multiple of 4 bytes.
-    const effect = Buffer.alloc((envelopeAt - at + stubs[i]!.length + 3) & ~3);
-    stubs[i]!.copy(effect, effects.copy(effect, 0, at, envelopeAt));
-    effect.writeUInt32LE(effect.length, 0);
-    pieces.push(effects.subarray(rest, at), effect);
-    rest = at + uint32At(effects, at);
-  }
-  return Buffer.concat([...pieces, effects.subarray(rest)]);
 }
