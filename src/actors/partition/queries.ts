@@ -78,6 +78,7 @@ const ANSWERS: {
     partition: state.id,
     cursors: [...state.cursors],
     sent: sentOf(state),
+    unfinished: state.contents.unfinished,
   }),
   stream: ({ state }) => {
     const { incarnation, upTo, upToS, floor } = state.stream;

@@ -30,7 +30,7 @@ const FRAME_SHARE_BYTES = 2 * PART_BYTES;
 /** Bytes of parts that another partition has not acknowledged. Messages of other actors to that partition wait behind them. */
 const WINDOW_BYTES = 6 * PART_BYTES;
 
-/** An upload above this size begins only while few others write to its first destination, because their receivers and checkpoints have each unfinished content. */
+/** An upload above this size begins a content only while few others write to its destination, because their receivers and checkpoints have each unfinished content. */
 const SHORT_UPLOAD_BYTES_MAX = 32 * PART_BYTES;
 const LONG_UPLOADS_MAX = 2;
 
@@ -106,6 +106,20 @@ export class PartWriter {
     for (const id of [...this.#host.state.contents.outgoing.keys()]) this.#abort(id);
   }
 
+  /**
+   * Called after an accepted loss of log ends, with the unfinished contents of all partitions. Aborts those of this partition that its log
+   * has forgotten. If a stub is still on its way, the abort follows it and has no effect.
+   */
+  abortLost(unfinished: readonly PartHead[]): void {
+    const { state } = this.#host;
+    for (const head of unfinished) {
+      const isOwn = state.destinationOf(hashAddressText(head.sender)) === state.id;
+      if (!isOwn || state.contents.outgoing.has(head.id)) continue;
+      this.#host.enable("largeContents");
+      this.#writeAbort(head);
+    }
+  }
+
   /** Called in each round of the worker's loop. A commit or an acknowledgement starts the next round. */
   step(): void {
     const uploads = this.#uploads;
@@ -149,9 +163,19 @@ export class PartWriter {
     const { state, frames } = this.#host;
     if (frames.isQuiescing || frames.openFrame.partBytes >= FRAME_SHARE_BYTES) return false;
     const destination = this.#destinationOf(upload);
+    if (this.#lacksSlot(upload, destination)) return false;
     const parts = this.#inFlight.get(destination) ?? [];
     while (parts[0] !== undefined && parts[0].n < state.outbox(destination).firstN) parts.shift();
     return parts.reduce((sum, { length }) => sum + length, 0) < WINDOW_BYTES;
+  }
+
+  /** A long upload is admitted for its first destination, so a later one may have no free slot. */
+  #lacksSlot(upload: Upload, destination: number): boolean {
+    if (upload.current !== undefined || !this.#long.has(upload)) return false;
+    const writing = [...this.#long].filter(
+      (other) => other.current !== undefined && this.#destinationOf(other) === destination,
+    );
+    return writing.length >= LONG_UPLOADS_MAX;
   }
 
   #writeNext(upload: Upload): void {
@@ -186,8 +210,11 @@ export class PartWriter {
   }
 
   #abort(id: string): void {
-    const { state, frames } = this.#host;
-    const { head } = state.contents.outgoing.get(id)!;
+    this.#writeAbort(this.#host.state.contents.outgoing.get(id)!.head);
+  }
+
+  #writeAbort(head: PartHead): void {
+    const { frames } = this.#host;
     const abort = encodeAbort(head);
     frames.whenSpace(SMALL_ENTRY_BYTES + abort.length, () => this.#write(head, abort));
   }

@@ -6,6 +6,7 @@
  * Messages are numbered from 1 without gaps for the life of the log, because the receiving partition accepts only the
  * next number.
  */
+import type { PartHead } from "../../message/content-parts.ts";
 import type { PartitionState } from "./partition-state.ts";
 export interface OutboxEntry {
   readonly n: number;
@@ -114,4 +115,6 @@ export interface LogEnd {
   /** Number of the newest message received, by source partition. */
   readonly cursors: readonly (readonly [number, number])[];
   readonly sent: readonly SentTo[];
+  /** The large contents that it has begun to receive. Nodes of earlier releases report none. */
+  readonly unfinished?: readonly PartHead[] | undefined;
 }

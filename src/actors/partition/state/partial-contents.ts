@@ -50,6 +50,16 @@ export class PartialContents {
     return minOf(positions.filter((position) => position !== TRIMMED_POSITION).map(sequenceOf));
   }
 
+  /** The heads of the incoming contents. */
+  get unfinished(): PartHead[] {
+    return Array.from(this.incoming, ([id, { sender, receiver }]) => ({
+      id,
+      sender,
+      receiver,
+      isRouted: true,
+    }));
+  }
+
   /** Called for each part or abort that this partition writes. */
   sent(part: Buffer, offset: number, position: number): void {
     const head = headOfPart(part, offset);
