@@ -260,12 +260,15 @@ export class PartitionLife {
     tenure.firstRecovery.resolve();
     const checked = ports.cluster().evidence(this.id);
     this.#after(
-      checked.then((evidence) => checkLogEnd(recovered, evidence, ports)),
-      (skip) => {
+      checked.then(async (evidence) => {
+        const skip = await checkLogEnd(recovered, evidence, ports);
+        return { skip, unfinished: skip && evidence.others.flatMap((end) => end.unfinished ?? []) };
+      }),
+      (loss) => {
         ports.acknowledgeRelays(recovered);
         this.#enter({ kind: "opening", copy, refetch });
         const [partition, { wasClean }, isLogFull] = [this.id, tenure, ports.isLogFull()];
-        copy.worker.post({ kind: "open", partition, wasClean, isLogFull, skip });
+        copy.worker.post({ kind: "open", partition, wasClean, isLogFull, ...loss });
       },
     );
   }

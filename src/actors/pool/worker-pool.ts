@@ -154,9 +154,9 @@ export class WorkerPool implements HostedPartitions {
     const ends = this.#lives.map(async (life): Promise<LogEnd | undefined> => {
       const recovered = await life.newestRecovery();
       if (recovered === undefined) return undefined;
-      const { partition, cursors, sent } = recovered;
+      const { partition, cursors, sent, unfinished } = recovered;
       const now = this.query<LogEnd>({ kind: "log-end", partition });
-      return now.catch(() => ({ partition, cursors, sent }));
+      return now.catch(() => ({ partition, cursors, sent, unfinished }));
     });
     return (await Promise.all(ends)).filter((end) => end !== undefined);
   }

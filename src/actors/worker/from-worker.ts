@@ -8,7 +8,7 @@ import type { Packed } from "./packed-bytes.ts";
 import { CaxtonError, ensureError, type ErrorCode } from "../../base/errors.ts";
 import type { Span } from "../../base/tracing/trace.ts";
 import type { SealedFrame } from "../partition/frames/frame-pipeline.ts";
-import type { SentTo } from "../partition/state/outbox.ts";
+import type { LogEnd } from "../partition/state/outbox.ts";
 import type { RefetchRelays, RelayAcknowledged, RelayMessages } from "./worker-protocol.ts";
 
 export type FromWorker =
@@ -54,16 +54,12 @@ export type FromWorker =
   | WorkerFailed;
 
 /** Answer to `log-end`, sent when the partition's state is in memory. */
-export interface PartitionRecovered {
+export interface PartitionRecovered extends LogEnd {
   readonly kind: "recovered";
-  readonly partition: number;
   /** Number of messages that wait to be handled. */
   readonly pending: number;
   /** Number of the last frame in the partition's log. */
   readonly lastFrameNo: number;
-  /** Number of the last message accepted from each source partition. */
-  readonly cursors: readonly (readonly [source: number, n: number])[];
-  readonly sent: readonly SentTo[];
   /** SHA-256 hashes of the blobs that the partition needs. */
   readonly blobs: readonly string[];
   /** The newest checkpoint. `logBytes` is the size of the frames after it. */

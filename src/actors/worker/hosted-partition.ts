@@ -125,6 +125,7 @@ export function recoveredOf(
     lastFrameNo: frames.committedFrameNo,
     cursors: [...state.cursors],
     sent: sentOf(state),
+    unfinished: state.contents.unfinished,
     blobs: checkpointer.blobs,
     ...base,
   };

@@ -65,12 +65,13 @@ export class PartitionPhases {
   }
 
   /** Starts this owner's epoch. The partition starts to work when its epoch frame is durable. */
-  open(partition: HostedPartition, { wasClean, isLogFull, skip }: OpenPartition): void {
+  open(partition: HostedPartition, { wasClean, isLogFull, skip, unfinished }: OpenPartition): void {
     invariant(partition.phase === "recovered", "a partition is opened once");
     partition.phase = "opening";
     partition.wasClean = wasClean;
     // Needs no cluster version check: `skip` is set only after this release has rebuilt the storage, so no node of an older release reads the entry.
     if (skip !== undefined) partition.processor.control(skip);
+    partition.processor.mail.parts.abortLost(unfinished ?? []);
     partition.processor.frames.startEpoch(() => {
       // Posts "opened" before `startWork`, because the main thread accepts a partition's requests only once it knows the partition is open.
       this.ports.post({ kind: "opened", partition: partition.processor.id }, []);

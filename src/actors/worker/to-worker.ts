@@ -7,6 +7,7 @@ import type { HttpResult } from "../partition/mail/http-mail.ts";
 import type { Query } from "../partition/query-protocol.ts";
 import type { GrowthRefusals } from "../partition/state/growth-refusals.ts";
 import type { Announcement } from "./announced-agents.ts";
+import type { PartHead } from "../message/content-parts.ts";
 import type { AfterRestore } from "../message/old-work.ts";
 import type { ModuleMessage } from "./worker-modules.ts";
 import type { RefetchRelays, RelayAcknowledged, RelayMessages } from "./worker-protocol.ts";
@@ -104,6 +105,8 @@ export interface OpenPartition {
   readonly isLogFull: boolean;
   /** Set if the operator has accepted the loss of the log's end. This entry skips the lost messages' numbers, and goes in the new epoch's first frame. */
   readonly skip?: SkipLost | undefined;
+  /** Set with `skip`. The unfinished large contents of all partitions, some of which the lost frames may have begun. */
+  readonly unfinished?: readonly PartHead[] | undefined;
 }
 
 /** Messages from clients. client-rows.ts writes and reads them. */
