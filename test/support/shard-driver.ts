@@ -10,6 +10,7 @@ import { hashAddressText, partitionOf, splitAgent } from "../../src/actors/messa
 import { compileManifest } from "../../src/actors/agent/manifest.ts";
 import type { AgentManifest } from "../../src/actors/agent/manifest.ts";
 import type { Control } from "../../src/actors/partition/control.ts";
+import type { PartitionProcessor } from "../../src/actors/partition/processor.ts";
 import type { Query } from "../../src/actors/partition/query-protocol.ts";
 import { PartitionRecovery } from "../../src/actors/partition/checkpoint/recovery.ts";
 import type { PartitionState } from "../../src/actors/partition/state/partition-state.ts";
@@ -34,7 +35,7 @@ import type { MemoryDelta } from "../../src/actors/wasm/memory-delta.ts";
 import { WasmExecutor } from "../../src/actors/wasm/wasm-executor.ts";
 import { Packer } from "../../src/actors/worker/packed-bytes.ts";
 import type { FromWorker } from "../../src/actors/worker/from-worker.ts";
-import type { ToWorker } from "../../src/actors/worker/to-worker.ts";
+import type { OpenPartition, ToWorker } from "../../src/actors/worker/to-worker.ts";
 import { readFrameHeader } from "../../src/storage/frame-codec.ts";
 import { checkpointOf } from "../../src/storage/frame-entries.ts";
 import type { NodeLimits, SnapshotConfig } from "../../src/base/config/config-schema.ts";
@@ -104,6 +105,8 @@ export class ShardDriver {
   readonly blobs = new Map<string, Buffer>();
   /** Whether the next restart finds the log full. */
   isLogFull = false;
+  /** The accepted loss with which the next restart opens the partition. */
+  loss: Pick<OpenPartition, "skip" | "unfinished"> = {};
   /** If true, requests to store blobs are ignored. */
   holdBlobs = false;
   /** If set, the answers to requests for blobs wait here. */
@@ -248,7 +251,8 @@ export class ShardDriver {
     this.handle({ kind: "frames", partition: 0, frames: frames.slice(from), isStandby: false });
     this.handle({ kind: "log-end", partition: 0, clocksAheadMs: this.othersAheadMs });
     this.run();
-    this.handle({ kind: "open", partition: 0, wasClean: true, isLogFull: this.isLogFull });
+    const { isLogFull, loss } = this;
+    this.handle({ kind: "open", partition: 0, wasClean: true, isLogFull, ...loss });
     this.settle();
   }
 
@@ -426,7 +430,6 @@ export class ShardDriver {
    * partitions.
    */
   relay(source: number, n: number, receiver: string, text: string, replyWith?: Uint8Array): void {
-    const packer = new Packer();
     const envelope = encodeEnvelope({
       flags: replyWith === undefined ? 0 : FLAG_WANTS_REPLY,
       replyWith,
@@ -436,6 +439,11 @@ export class ShardDriver {
       contentType: "text/plain",
       content: Buffer.from(text),
     });
+    this.relayEnvelope(source, n, envelope);
+  }
+
+  relayEnvelope(source: number, n: number, envelope: Buffer): void {
+    const packer = new Packer();
     const relays = [{ destination: 0, n, ...packer.add(envelope, 0, envelope.length) }];
     this.handle({ kind: "relay", source, relays, bytes: packer.finish() });
   }
@@ -558,8 +566,12 @@ export class ShardDriver {
     }
   }
 
+  get processor(): PartitionProcessor {
+    return this.shard["partitions"].get(0)!.processor;
+  }
+
   get state(): PartitionState {
-    return this.shard["partitions"].get(0)!.processor.state;
+    return this.processor.state;
   }
 
   revision(id: number): AgentRevision {

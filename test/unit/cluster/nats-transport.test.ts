@@ -83,6 +83,21 @@ test("fails a request that was lost, or whose answer was, and keeps one that is 
   ]);
 });
 
+test("a new bridge fails the small requests to its node, and spares the large ones", async () => {
+  const answered = Promise.withResolvers<string>();
+  nodeOf("far", 1, () => answered.promise);
+  const caller = nodeOf("near", 2);
+  const ends = [1, 2 * 1024 * 1024].map((bytes) =>
+    caller
+      .request("far", "send", { input: { content: new Uint8Array(bytes) } } as never, 60_000)
+      .catch((error: unknown) => (error as { code: string }).code),
+  );
+  caller.links.reported("bridge", ["near", "far"], true, nowMs);
+  caller.chooseBridges(nowMs);
+  answered.resolve("answer");
+  expect(await Promise.all(ends)).toEqual(["PARTITION_UNAVAILABLE", "answer"]);
+});
+
 test.for([
   [6, 6],
   [7, 2],

@@ -33,6 +33,23 @@ test.each([
   },
 );
 
+test.each([
+  ["small ones exceed their space", [2e6, 2e6, 1000, 1000], 8e6, [2]],
+  ["large ones exceed theirs", [1000, 2e6, 2e6], 3e6, [1]],
+])(
+  "evicts a dead letter of the same kind if %s",
+  (_, lengths, largeDeadLetterBytesMax, evicted) => {
+    const store = new DeadLetterStore();
+    for (const [seq, length] of lengths.entries()) {
+      const content = Buffer.alloc(length);
+      const envelope = encodeEnvelope({ flags: 0, id: "", sender: "", receiver: "n/a/k", content });
+      store.add({ seq, envelope, logPosition: 0, code: "", reason: "", attempts: 1, atMs: 0 });
+    }
+    const limits = { deadLettersMax: 100, deadLetterBytesMax: 1500, largeDeadLetterBytesMax };
+    expect(store.excess(limits, 100)).toEqual(evicted);
+  },
+);
+
 test("dead letters to invented namespaces count for their sender", () => {
   const store = new DeadLetterStore();
   for (let seq = 0; seq < 10; seq++) {
