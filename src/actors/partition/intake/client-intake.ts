@@ -16,6 +16,7 @@ import {
 } from "../../../storage/frame-codec.ts";
 import { type Refusal, refusalOf, reuseOf, SUPERSEDED, unansweredOf } from "./admission.ts";
 import { MAILBOX_WAIT_MS, MailboxWaits, type WaitingRequest } from "./mailbox-waits.ts";
+import { BehindLarge } from "../mail/behind-large.ts";
 import { assembledHere } from "../mail/part-writer.ts";
 import { isSocketRepeat } from "./socket-admission.ts";
 import { isKeyOfWebhook } from "../state/answered-webhooks.ts";
@@ -70,8 +71,7 @@ export class ClientIntake {
   /** Requests that repeat a message while this message waits for space in a frame, by `ClientMessage.key`. */
   private readonly waitingRepeats = new Map<string, Request[]>();
   private waitingForSpace = 0;
-  /** For each receiver whose large message is being logged in parts, the later requests, which must not overtake it. */
-  private readonly behindLarge = new Map<string, Request[]>();
+  private readonly behindLarge = new BehindLarge<Request>();
   /**
    * Refusals of messages that had waited for space in a frame, by receiver. Later waiting messages to the same receiver
    * get the same refusal, so that no message overtakes a refused one.
@@ -122,8 +122,7 @@ export class ClientIntake {
   /** Answers the request at once if it is a repeat or must be refused. Otherwise, accepts its message. `before` is the refusal of an earlier message, if any. */
   private decideAwake(request: Request, before?: Refusal): void {
     const { message, envelope, requestId } = request;
-    const behind = this.behindLarge.size > 0 && this.behindLarge.get(receiverOf(envelope));
-    if (behind) return void behind.push(request);
+    if (this.behindLarge.holds(request)) return;
     if (this.answerNumberedRepeat(request)) return;
     if (message !== undefined) {
       const waiting = this.waitingForSpace === 0 ? undefined : this.waitingRepeats.get(message.key);
@@ -149,10 +148,9 @@ export class ClientIntake {
   private admitLarge(request: Request): void {
     const { envelope } = request;
     const { frames, waker, mail } = this.processor;
-    const later: Request[] = [];
-    this.behindLarge.set(receiverOf(envelope), later);
+    this.behindLarge.begin(request);
     const write = (stub: Buffer): void => {
-      this.behindLarge.delete(receiverOf(envelope));
+      const later = this.behindLarge.end(request);
       const verdict = this.answerNumberedRepeat(request) || this.admitAfterAll(request, stub);
       if (verdict !== "admitted") mail.parts.abort([stub]);
       if (this.waitingForSpace === 0) this.refusedReceivers.clear();

@@ -17,13 +17,7 @@ import { CANCELLED, isCancellationNotice } from "../../message/cancellation.ts";
 import { FLAG_ASSEMBLED, isStub, listParts } from "../../message/content-parts.ts";
 import { EFFECT_AT_FLAGS, EFFECT_UNNUMBERED } from "../../message/effects.ts";
 import { FLAG_CANCEL, FLAG_FAILURE, FLAG_REPLY } from "../../message/envelope-codes.ts";
-import {
-  AT_FLAGS,
-  encodeEnvelope,
-  envelopeFlags,
-  envelopeParts,
-  receiverOf,
-} from "../../message/envelope.ts";
+import { AT_FLAGS, encodeEnvelope, envelopeFlags, envelopeParts } from "../../message/envelope.ts";
 import type { AfterRestore } from "../../message/old-work.ts";
 import type { FramePipeline } from "../frames/frame-pipeline.ts";
 import type { Actor, PendingAsk } from "../state/actor.ts";
@@ -31,6 +25,7 @@ import type { Unreadable } from "../state/index/reading.ts";
 import type { PartitionClock } from "../state/partition-clock.ts";
 import type { Delivery, PartitionState, Undeliverable } from "../state/partition-state.ts";
 import type { Moment, PendingMessage } from "../state/pending-message.ts";
+import { BehindLarge } from "./behind-large.ts";
 import { FailureMail } from "./failure-mail.ts";
 import { HttpMail } from "./http-mail.ts";
 import { damageAt, loggedRefusal, refusalFlags } from "./over-quota.ts";
@@ -90,8 +85,8 @@ export class Mail {
   readonly http: HttpMail;
   readonly failures: FailureMail;
   readonly parts: PartWriter;
-  /** For each durable actor that is getting a large message from an ephemeral one, the later such messages, which must not overtake it. */
-  private readonly behindLarge = new Map<string, Buffer[]>();
+  /** Messages from ephemeral actors to durable ones. */
+  private readonly behindLarge = new BehindLarge<{ envelope: Buffer }>();
 
   constructor(host: MailHost, incarnation: number) {
     this.host = host;
@@ -237,8 +232,7 @@ export class Mail {
   }
 
   private logUnlogged(envelope: Buffer): void {
-    const behind = this.behindLarge.size > 0 && this.behindLarge.get(receiverOf(envelope));
-    if (behind) return void behind.push(envelope);
+    if (this.behindLarge.holds({ envelope })) return;
     const write = (logged: Buffer): void => {
       const need = ACCEPTED_OVERHEAD_BYTES + logged.length;
       const accept = (): void => {
@@ -251,12 +245,11 @@ export class Mail {
       write(envelope);
       return;
     }
-    const later: Buffer[] = [];
-    this.behindLarge.set(receiverOf(envelope), later);
+    this.behindLarge.begin({ envelope });
     const done = (stubs: Buffer[] | undefined): void => {
-      this.behindLarge.delete(receiverOf(envelope));
+      const later = this.behindLarge.end({ envelope });
       write(stubs![0]!);
-      for (const each of later) this.logUnlogged(each);
+      for (const each of later) this.logUnlogged(each.envelope);
     };
     this.parts.upload({ messages: [assembledHere(envelope)], isWanted: () => true, done });
   }
