@@ -307,6 +307,11 @@ export class ClientIntake {
 
   /** Forgets a request that waits for a reply. Called when its timeout is over. */
   forget(requestId: number): void {
+    // The bytes of a request count as in flight only until its timeout, so a client's retries would pile up without a bound.
+    this.behindLarge.dropRepeat(
+      (each) => each.requestId === requestId,
+      ({ message }) => message?.key,
+    );
     const key = this.waiting.get(requestId);
     if (key === undefined) return;
     this.waiting.delete(requestId);

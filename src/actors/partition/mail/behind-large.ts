@@ -11,6 +11,15 @@ export class BehindLarge<T extends { readonly envelope: Buffer }> {
     return this.#lines.get(receiverOf(message.envelope))?.push(message) !== undefined;
   }
 
+  /** Drops the matching message if it waits behind one that it repeats. */
+  dropRepeat(matches: (message: T) => boolean, keyOf: (message: T) => string | undefined): void {
+    for (const line of this.#lines.values()) {
+      const at = line.findIndex(matches);
+      if (at > 0 && line.findIndex((each) => keyOf(each) === keyOf(line[at]!)) < at)
+        line.splice(at, 1);
+    }
+  }
+
   begin(large: T): void {
     this.#lines.set(receiverOf(large.envelope), [large]);
   }

@@ -103,3 +103,19 @@ test("reports its unfinished contents with the end of its log", () => {
   driver.relayEnvelope(1, 1, encodePart(head, envelope, envelopeParts(envelope, 0).content));
   expect(driver.query({ kind: "log-end", partition: 0 })).toMatchObject({ unfinished: [head] });
 });
+
+test("frees a retry that times out behind its large message, and keeps other asks", () => {
+  const driver = start();
+  const ask = (id: string): number =>
+    driver.submit(driver.addressIn(0, "echo"), LARGE, { id, wantsReply: true });
+  const asks = [ask("first"), ask("first"), ask("other"), ask("first")];
+  for (const requestId of asks.slice(1, 3))
+    driver.handle({ kind: "forget", partition: 0, requestId });
+  driver.settle();
+  expect(asks.map((each) => driver.resultOf(each)?.duplicate)).toEqual([
+    false,
+    undefined,
+    false,
+    true,
+  ]);
+});
