@@ -14,6 +14,12 @@ export const SPEC = {
   ],
 };
 
+/** Length to which spaces fill the messages and replies of a large item. It exceeds the default `effectsBytesMax`. */
+const LARGE_BYTES = 530_000;
+
+export const padded = (item: string): string =>
+  item.padEnd(item.endsWith("large") ? LARGE_BYTES : 0);
+
 export const addressOf = (key: string): string => `default/list/${key}`;
 export const keyOf = (address: string): string => address.split("/")[2]!;
 /** A fork of the room closes the sockets that it has inherited, at an unknown time. */
@@ -25,6 +31,7 @@ export const hasKnownTurns = (key: string): boolean => !key.startsWith(`${ROOM}-
  */
 export const sourceOf = (version: number): string => `
 const items = [];
+const padded = (item, text = item) => (item.endsWith("large") ? text.padEnd(${LARGE_BYTES}) : text);
 async function add(item, ctx) {
   const isFirstTry = item.startsWith("flaky") && !items.includes("tried " + item);
   items.push(isFirstTry ? "tried " + item : item);
@@ -32,16 +39,16 @@ async function add(item, ctx) {
   ctx.state.put("version", "${version}");
   ctx.sockets.broadcast({ item: items.at(-1) });
   const [key, rest] = item.split(":");
-  if (rest !== undefined) ctx.send("default/list/" + key, rest);
+  if (rest !== undefined) ctx.send("default/list/" + key, padded(rest));
   if (!isFirstTry) return;
   await ctx.sleep(0);
   throw new Error("version ${version} has failed");
 }
 export async function onMessage(message, ctx) {
-  const item = message.headers["x-item"] ?? message.text;
+  const item = message.headers["x-item"] ?? message.text.trimEnd();
   if (item === "destroy") return ctx.destroy();
   if (item !== "") await add(item, ctx);
-  if (message.headers["x-item"] === undefined) return items;
+  if (message.headers["x-item"] === undefined) return padded(item, JSON.stringify(items));
   const left = [...items];
   const pull = async (stream) => {
     await ctx.sleep(0);
@@ -54,5 +61,5 @@ export function onOpen(socket) {
   socket.send({ items });
 }
 export async function onSocketMessage(socket, message, ctx) {
-  await add(message.text, ctx);
+  await add(message.text.trimEnd(), ctx);
 }`;

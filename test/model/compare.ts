@@ -25,7 +25,7 @@ const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 
 export async function lettersOf(client: CaxtonClient): Promise<{ id: string; item: string }[]> {
   const { deadLetters } = await client.deadLetters.listDeadLetters({ pageSize: 1000 });
-  return deadLetters.map(({ id, message }) => ({ id, item: textOf(message!.content) }));
+  return deadLetters.map(({ id, message }) => ({ id, item: textOf(message!.content).trimEnd() }));
 }
 
 /** Unlike `expect.poll`, fails at once if `read` does. */

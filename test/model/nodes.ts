@@ -70,10 +70,11 @@ export class Nodes {
   }
 
   get #storageSets(): string[] {
-    const partitions = `partitions.count=${this.#partitions}`;
-    if (this.#nats === undefined) return [partitions];
+    // The default log is too small for large contents once it is split among 16 streams.
+    const sizes = [`partitions.count=${this.#partitions}`, "storage.sizeBytesMax=1073741824"];
+    if (this.#nats === undefined) return sizes;
     return [
-      partitions,
+      ...sizes,
       "storage.engine=jetstream",
       `storage.nats.servers=${this.#nats.url}`,
       "cluster.enabled=true",

@@ -40,6 +40,8 @@ export type Operation =
   | { kind: "destroy"; key: string }
   | { kind: "rollback"; restores: boolean }
   | { kind: "quota"; isSet: boolean }
+  /** While set, new messages and their replies are logged in parts. */
+  | { kind: "large"; isSet: boolean }
   | { kind: "deploy" | "rollout" | "promote" | "abort" | "suspend" | "resume" }
   | { kind: "backup" | "restore" | "expire" | "split" };
 
@@ -82,6 +84,7 @@ export function operationsOf(seed: number, length: number): Operation[] {
       pick([{ kind: "promote" }, { kind: "abort" }, rollback()]),
     ],
     () => [{ kind: "quota", isSet: toss() }],
+    () => [{ kind: "large", isSet: true }, ...some(3), { kind: "large", isSet: false }],
     () => [{ kind: pick(["backup", "restore"] as const) }],
     () => [{ kind: "suspend" }, ...some(3), { kind: "resume" }],
   ];

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { expect } from "vitest";
 import { type CaxtonClient, CaxtonError } from "../../sdk/client-ts/index.ts";
 import { manifest } from "../support/wire.ts";
-import { addressOf, AGENT, hasKnownTurns, keyOf, ROOM, sourceOf, SPEC } from "./agent.ts";
+import { addressOf, AGENT, hasKnownTurns, keyOf, padded, ROOM, sourceOf, SPEC } from "./agent.ts";
 import { compare, expectSoon, lettersOf } from "./compare.ts";
 import {
   accept,
@@ -29,6 +29,7 @@ const WHILE_SUSPENDED = new Set([
   "batch",
   "retry",
   "kill",
+  "large",
   "deploy",
   "resume",
   "backup",
@@ -81,6 +82,7 @@ class Run {
   #page: Page | undefined;
   #backup: { file: string; model: Model } | undefined;
   #count = 0;
+  #isLarge = false;
   #mayEvict = false;
   #earlier: (number | undefined)[] = [];
   /** Stays true until all nodes have started again, because they learn a little later that a quota has ended. */
@@ -168,6 +170,9 @@ class Run {
         return this.#rollBack(operation.restores);
       case "quota":
         return this.#setQuota(operation.isSet);
+      case "large":
+        this.#isLarge = operation.isSet;
+        return Promise.resolve();
       case "suspend":
       case "resume":
         return this.#suspend(operation.kind === "suspend");
@@ -181,7 +186,8 @@ class Run {
   // --- Messages ---
 
   #item(key: string, isFlaky = false): Item {
-    return { key, item: `${isFlaky ? "flaky" : "item"}-${++this.#count}` };
+    const size = this.#isLarge ? "-large" : "";
+    return { key, item: `${isFlaky ? "flaky" : "item"}-${++this.#count}${size}` };
   }
 
   #items({ keys, via }: Batch): Item[] {
@@ -209,7 +215,7 @@ class Run {
   }
 
   #sendOne({ key, item }: Item): Promise<{ duplicate: boolean }> {
-    return this.#client.send(addressOf(key), item, { id: item.replace(":", "-") });
+    return this.#client.send(addressOf(key), padded(item), { id: item.replace(":", "-") });
   }
 
   async #send(items: readonly Item[]): Promise<void> {
@@ -219,7 +225,7 @@ class Run {
   }
 
   async #ask(item: Item): Promise<void> {
-    const answer = this.#client.ask(addressOf(item.key), item.item).then(
+    const answer = this.#client.ask(addressOf(item.key), padded(item.item)).then(
       (reply) => reply.json(),
       (error: unknown) => {
         if (failedWith(error, "AGENT_FAILED")) return "failed";
@@ -244,7 +250,7 @@ class Run {
   async #sendOnSocket(item: Item): Promise<void> {
     if (this.#mayRefuse(ROOM)) return;
     this.#page ??= new Page(this.#nodes);
-    expect(await this.#page.room.send(item.item)).toBe(true);
+    expect(await this.#page.room.send(padded(item.item))).toBe(true);
     accept(this.#model, item);
   }
 

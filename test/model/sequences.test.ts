@@ -5,9 +5,11 @@ import type { Operation } from "./operations.ts";
 import { failureOf } from "./run.ts";
 
 const ALL: Operation[] = [
+  { kind: "large", isSet: true },
   { kind: "batch", keys: ["b", "c", "b"], via: "a" },
   { kind: "socket", isFlaky: true },
   { kind: "retry", index: 0 },
+  { kind: "large", isSet: false },
   { kind: "stream", key: "a" },
   { kind: "rollout" },
   { kind: "batch", keys: ["a", "b", "c", ROOM] },
@@ -15,6 +17,8 @@ const ALL: Operation[] = [
   { kind: "rollout" },
   { kind: "promote" },
   { kind: "send", key: "a", isFlaky: true },
+  { kind: "large", isSet: true },
+  { kind: "ask", key: "b" },
   { kind: "ask", key: "a", isFlaky: true },
   { kind: "send", key: "a", isFlaky: true },
   { kind: "backup" },
@@ -24,6 +28,7 @@ const ALL: Operation[] = [
   { kind: "retry", index: 0 },
   { kind: "kill", keys: ["b", ROOM, "b"], node: 1, limits: "few dead letters" },
   { kind: "resume" },
+  { kind: "large", isSet: false },
   // The split has deleted the history, which a fork and a revert need.
   { kind: "batch", keys: ["a", ROOM] },
   { kind: "batch", keys: ["a", ROOM] },
