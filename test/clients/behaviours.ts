@@ -4,6 +4,7 @@ import { randomBytes } from "node:crypto";
 import { expect, vi } from "vitest";
 import { actorsOf, PATIENTLY } from "../cluster-cases/clients.ts";
 import { makeCertificate } from "../support/certificates.ts";
+import { MIB } from "../support/large-contents.ts";
 import { fixtureModule, manifest } from "../support/wire.ts";
 import { LOGINS } from "./login-behaviours.ts";
 import { expectNumbers, OVERLAPS } from "./overlap-behaviours.ts";
@@ -25,7 +26,7 @@ const MESSAGES: Behaviours = {
     for (const text of [TEXT, ""]) expect(await echo({ text })).toBe(text);
     const json = { [TEXT]: [1, -2.5, true, null, { deep: TEXT }] };
     expect(await echo({ json, as: "json" })).toEqual(json);
-    for (const bytes of [Buffer.from(range(256)), randomBytes(260_000)]) {
+    for (const bytes of [Buffer.from(range(256)), randomBytes(260_000), randomBytes(32 * MIB)]) {
       const base64 = bytes.toString("base64");
       expect((await echo({ bytes: base64, as: "bytes" })) === base64).toBe(true);
     }

@@ -65,6 +65,9 @@ export async function startSecureCluster(folder: string): Promise<SecureCluster>
     `api.operatorTokenFile=${tokenFile}`,
     `api.tls.clientCa=${holder.certFile}`,
     "auth.admins=cert:holder",
+    // A smaller log or memory would lower the default of limits.messageBytesMax.
+    "storage.sizeBytesMax=4294967296",
+    "limits.memoryBytesMax=6442450944",
   ]);
   const endpoints = IDS.map((id) => `https://${nodes.node(id).server.endpoint}`);
   const ca = certificate.cert;

@@ -6,6 +6,7 @@ import type { AddressInfo } from "node:net";
 import { buffer } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
+import { connect } from "../../sdk/browser/caxton.ts";
 import { runCommand } from "../support/command-line.ts";
 import { digestOf, MIB, PASSER, seenBy } from "../support/large-contents.ts";
 import { until } from "../support/until.ts";
@@ -71,6 +72,17 @@ describe("32 MiB pass", { timeout: 120_000 }, () => {
   test("to a route and back", async () => {
     const response = await node.fetch("passer/echo", { method: "POST", body: LARGEST });
     expect(digestOf(await response.bytes())).toBe(digestOf(LARGEST));
+  });
+
+  test("through the browser library", async () => {
+    const got: unknown[] = [];
+    const room = connect(`${node.origin.replace("http", "ws")}/agents/default/passer/socket`, {
+      onmessage: (data) => got.push(data),
+    });
+    onTestFinished(() => room.close());
+    expect(await room.send(LARGEST)).toBe(true);
+    await until(() => got.length === 2);
+    expect(digestOf(new Uint8Array(got[0] as ArrayBuffer))).toBe(digestOf(LARGEST));
   });
 
   test("in frames of a WebSocket, which small ones don't overtake", async () => {
