@@ -8,10 +8,12 @@ import { allAsleep, SLEEPY } from "../support/sleepy-servers.ts";
 import { bytes, manifest, refusal, type Wire } from "../support/wire.ts";
 import { askKeeper, deployKeeper, type KeeperMemory } from "./keeper.ts";
 import { command, deadLettersOf, moduleOf, startNode, temporaryDirectory } from "./nodes.ts";
+import { beginLongContent, expectVersion10, fillVersion10, VERSION_10_SETS } from "./version-10.ts";
 import { fillVersion8, VERSION_8_SETS } from "./version-8.ts";
 import {
   CHECKPOINT_11,
   CHECKPOINT_12,
+  CHECKPOINT_13,
   launcherOf,
   OLDEST,
   OTHER_FORMATS,
@@ -115,16 +117,19 @@ test.for(CASES)(
   async ({ commit, engine, signal }) => {
     const sets = [...SETS, ...(engine === "jetstream" ? await jetStreamSets() : [])];
     const isVersion8 = commit === CHECKPOINT_11;
+    const isVersion10 = commit === CHECKPOINT_13;
     const options = {
       directory: temporaryDirectory(),
-      sets: sets.concat(isVersion8 ? VERSION_8_SETS : []),
+      sets: sets.concat(isVersion8 ? VERSION_8_SETS : [], isVersion10 ? VERSION_10_SETS : []),
     };
     const launcher = launcherOf(commit);
     const hasSleepers = commit === CHECKPOINT_12;
     const earlierSets = options.sets.concat(hasSleepers ? SLEEPY : []);
     const earlier = await startNode({ ...options, launcher, sets: earlierSets });
     const expectVersion8 = isVersion8 ? await fillVersion8(earlier) : undefined;
+    if (isVersion10) await fillVersion10(earlier);
     const before = await fill(earlier.wire, launcher);
+    if (isVersion10) await beginLongContent(earlier);
     // Waits until the keepers and the adders sleep.
     if (hasSleepers) await allAsleep([earlier.server], 2 * KEYS.length + 1);
     await earlier.server.kill(signal);
@@ -132,6 +137,7 @@ test.for(CASES)(
     const upgraded = await startNode(options);
     const memories = await expectToContinue(upgraded.wire, before);
     await expectVersion8?.(upgraded);
+    if (isVersion10) await expectVersion10(upgraded);
     // The next replays have turns of both versions.
     await upgraded.server.kill("SIGKILL");
     expect(await keepers((await startNode(options)).wire, "show")).toEqual(memories);

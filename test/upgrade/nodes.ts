@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { onTestFinished } from "vitest";
+import { type CaxtonClient, connect } from "../../sdk/client-ts/index.ts";
 import { ListDeadLettersRequest } from "../../src/gen/caxton/v1/dead_letter.ts";
 import { type ServerOptions, type ServerProcess, startServerProcess } from "../support/server.ts";
 import { Wire } from "../support/wire.ts";
@@ -28,6 +29,12 @@ export async function startNode(options: ServerOptions): Promise<Node> {
     await server.kill("SIGTERM");
   });
   return { server, wire };
+}
+
+export function clientOf({ server }: Node): CaxtonClient {
+  const client = connect({ endpoint: server.endpoint });
+  onTestFinished(() => client.close());
+  return client;
 }
 
 export async function deadLettersOf(wire: Wire) {

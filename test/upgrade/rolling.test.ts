@@ -1,11 +1,13 @@
 /** A cluster of the previous version is upgraded one node at a time, while clients use it. */
+import { randomBytes } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { CLUSTER_VERSION } from "../../src/base/cluster-version.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { runCommand } from "../support/command-line.ts";
+import { digestOf, MIB, PASSER } from "../support/large-contents.ts";
 import { LAUNCHER } from "../support/server.ts";
-import { bytes } from "../support/wire.ts";
+import { bytes, manifest, refusal } from "../support/wire.ts";
 import { askKeeper, deployKeeper } from "./keeper.ts";
 import { launcherOf, PREVIOUS, PREVIOUS_CLUSTER_VERSION } from "./versions.ts";
 
@@ -53,9 +55,21 @@ test("nodes of two versions take partitions over from each other, and callers no
     await Promise.all([restart().finally(() => (isOver = true)), ...callers]);
   };
 
+  const deployPasser = (comment: string): Promise<unknown> =>
+    wireOf("a").deployTypeScript(manifest("passer"), { "index.ts": `${PASSER} // ${comment}` });
+  const large = {
+    receiver: "default/passer/first",
+    id: "large",
+    content: randomBytes(MIB),
+    headers: { do: "ask", to: "default/passer/second" },
+  };
+
   await deploy("a", "early");
   await replace("a", "SIGTERM", LAUNCHER);
   await deploy("a", "late");
+  // Nodes of the previous version could not read its parts.
+  await deployPasser("mixed");
+  expect((await refusal(wireOf("a").ask(large))).detail?.code).toBe("MESSAGE_TOO_LARGE");
   // Nodes of the previous version must continue with all that the new node has written. This also undoes the upgrade.
   await replace("b", "SIGTERM", LAUNCHER);
   await replace("a", "SIGKILL", previous);
@@ -69,8 +83,12 @@ test("nodes of two versions take partitions over from each other, and callers no
   expect(await clusterVersion()).toBe(PREVIOUS_CLUSTER_VERSION);
   await replace("c", "SIGTERM", LAUNCHER);
   await expect.poll(clusterVersion).toBe(CLUSTER_VERSION);
+  await deployPasser("upgraded");
+  await wireOf("a").ask(large);
   // The partitions of this node continue from the new formats.
   await replace("a", "SIGKILL", LAUNCHER);
+  const { duplicate, reply } = await wireOf("b").ask(large);
+  expect([duplicate, digestOf(reply!.content)]).toEqual([true, digestOf(large.content)]);
 
   for (const agent of ["early", "late"])
     await askKeeper(wireOf("c"), `default/${agent}/gate`, "open");

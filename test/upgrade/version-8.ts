@@ -1,12 +1,11 @@
 /** Data that only cluster version 8 writes: numbers of sockets, pauses of removed schedules, dropped restore points and upgraded memories. */
-import { expect, onTestFinished } from "vitest";
-import { type CaxtonClient, connect } from "../../sdk/client-ts/index.ts";
+import { expect } from "vitest";
 import { runCommand } from "../support/command-line.ts";
 import { filesWith } from "../support/erasure.ts";
 import { until } from "../support/until.ts";
 import { fixtureModule, manifest } from "../support/wire.ts";
 import { askRoom, deployRoom, Guest, socketRoute } from "../web/room-agent.ts";
-import type { Node } from "./nodes.ts";
+import { clientOf, type Node } from "./nodes.ts";
 
 /** With few partitions, each gets enough turns for checkpoints. */
 export const VERSION_8_SETS = ["partitions.count=2"];
@@ -17,12 +16,6 @@ const COUNTER_SCHEDULE = { namespace: "default", agent: "counter", name: "yearly
 const WITH_SCHEDULE = manifest("counter", '{schedules: [{name: yearly, cron: "0 0 1 1 *"}]}');
 /** The turn of this frame fails until the room is fixed. So only the partition remembers its number. */
 const BID = '{"n":1}\nbid';
-
-function clientOf({ server }: Node): CaxtonClient {
-  const client = connect({ endpoint: server.endpoint });
-  onTestFinished(() => client.close());
-  return client;
-}
 
 function joinRoom({ server }: Node, hello: object): Guest {
   return Guest.hello(`ws://127.0.0.1:${server.restPort}/agents/default/room/rooms/one`, hello);

@@ -26,6 +26,8 @@ export const HISTORY_FORMATS = "34f44d5d";
 export const CHECKPOINT_11 = "bb98262b";
 /** Checkpoints of version 12, and the index of sleeping actors (cluster version 9). */
 export const CHECKPOINT_12 = "a5e7b386";
+/** Checkpoints of version 13, and large contents in parts (cluster version 10). */
+export const CHECKPOINT_13 = "6292ce0c";
 
 export const RELEASES = [OLDEST, CLUSTER_VERSION_1, PREVIOUS] as const;
 /** One commit for each stored format that is not the format of a release. */
@@ -35,6 +37,7 @@ export const OTHER_FORMATS = [
   CLUSTER_VERSION_3,
   CHECKPOINT_11,
   CHECKPOINT_12,
+  CHECKPOINT_13,
 ] as const;
 
 /** Returns the launcher of a commit. Installs the commit if necessary. */
