@@ -12,13 +12,15 @@ import { askKeeper, deployKeeper } from "./keeper.ts";
 import { launcherOf, PREVIOUS, PREVIOUS_CLUSTER_VERSION } from "./versions.ts";
 
 const NODES = ["a", "b", "c"];
+/** The default log is too small for large contents. */
+const SETS = ["partitions.count=8", "snapshots.turnsMax=100", "storage.sizeBytesMax=536870912"];
 const KEYS = Array.from({ length: 12 }, (_, actor) => `k${actor}`);
 /** Callers without a pause would take the CPU from the node that starts. */
 const PACE_MS = 100;
 
 test("nodes of two versions take partitions over from each other, and callers notice nothing", async () => {
   const previous = launcherOf(PREVIOUS);
-  const cluster = await TestCluster.start([], ["partitions.count=8", "snapshots.turnsMax=100"]);
+  const cluster = await TestCluster.start([], SETS);
   onTestFinished(() => cluster.dispose());
   await Promise.all(NODES.map((id) => cluster.add(id, undefined, previous)));
   const wireOf = (id: string) => cluster.node(id).wire;
