@@ -23,13 +23,13 @@ export async function call(url, delayMs) {
 const TYPESCRIPT = `
 import { call } from "model";
 const notes = [];
-export async function onMessage({ text }, ctx) {
+export async function onMessage({ text, headers }, ctx) {
   const [verb, name, argument] = text.split(" ");
   const at = (key) => "default/" + ctx.agent + "/" + key;
   const url = (path) => ctx.config("server") + "/" + path + "/" + name;
   const note = (text) => ctx.ask(at(name), "note - " + text);
   const below = (level, options) => ctx.ask(at(name + level), "chain " + name + " " + level, { timeoutMs: 1e9, ...options });
-  if (verb === "note") return void notes.push(argument);
+  if (verb === "note") return void notes.push(argument + Object.keys(headers));
   if (verb === "notes") return notes;
   if (verb === "fail") throw new Error("broken at " + Date.now());
   if (verb === "chain") {
@@ -58,9 +58,11 @@ export async function onMessage({ text }, ctx) {
   if (verb === "botch") {
     try { await fetch(url("hang")); } finally { ctx.send(at(name), "note - sent"); throw new Error("botched"); }
   }
-  if (verb === "shield" || verb === "saga") {
+  if (["shield", "saga", "release", "second"].includes(verb)) {
     const pay = async () => { await fetch(url("hang")); await note("paid"); };
     if (verb === "shield") await ctx.shield(pay);
+    else if (verb === "release") try { await ctx.sleep(1); } finally { await pay(); }
+    else if (verb === "second") await ctx.sleep(1).finally(pay);
     else try { throw new Error("failed"); } catch { await pay(); }
     await fetch(url("late"));
   }
@@ -76,13 +78,15 @@ export async function onMessage({ text }, ctx) {
   if (verb === "callback") await fetch(url("hang")).catch(() => note("caught")).finally(async () => { await note("one"); await note("two"); });
   if (verb === "leak") {
     const parse = async () => { try { JSON.parse("{"); } catch { await note("caught"); } };
+    const steps = async () => { try { JSON.parse("{"); } catch { for await (const text of (0, ["a", "b"])) await note(text); } };
     await parse();
+    await steps();
     await fetch(url("hang"));
   }
 }`;
 
 const PYTHON = `
-import asyncio, time
+import asyncio, contextlib, time
 
 notes = []
 
@@ -93,7 +97,7 @@ async def handle(message, ctx):
     note = lambda text: ctx.ask(at(name), f"note - {text}")
     below = lambda level, **options: ctx.ask(at(f"{name}{level}"), f"chain {name} {level}", timeout=None, **options)
     if verb == "note":
-        notes.append(argument)
+        notes.append(argument + "".join(message.headers))
     if verb == "notes":
         return notes
     if verb == "fail":
@@ -130,13 +134,29 @@ async def handle(message, ctx):
         finally:
             ctx.send(at(name), "note - sent")
             raise ValueError("botched")
-    if verb in ("shield", "saga"):
+    if verb in ("shield", "saga", "release", "second", "standard"):
         async def pay():
             await fetch("hang")
             await note("paid")
         if verb == "shield":
             with ctx.shield():
                 await pay()
+        elif verb == "standard":
+            await asyncio.shield(pay())
+        elif verb == "release":
+            try:
+                await ctx.sleep(0.001)
+            finally:
+                await pay()
+        elif verb == "second":
+            async def insist():
+                with contextlib.suppress(Exception):
+                    await ctx.ask("default/absent/x", "")
+                await pay()
+            try:
+                raise ValueError
+            except ValueError:
+                await insist()
         else:
             try:
                 raise ValueError
@@ -207,17 +227,17 @@ export class JobServer {
 export class Jobs {
   readonly server = new JobServer();
   readonly #node: { readonly client: CaxtonClient };
-  readonly #language: keyof typeof FILES;
+  readonly language: keyof typeof FILES;
 
   constructor(node: { readonly client: CaxtonClient }, language: keyof typeof FILES) {
     this.#node = node;
-    this.#language = language;
+    this.language = language;
   }
 
   async deploy(agent: string, spec: object = {}): Promise<void> {
     const { url } = this.server;
     const own = { config: { server: url }, egress: [{ host: url, idempotent: true }], ...spec };
-    const value = { language: this.#language, files: FILES[this.#language] };
+    const value = { language: this.language, files: FILES[this.language] };
     const manifest = manifestOf(agent, own);
     await this.#node.client.deploy({ manifest, source: { $case: "bundle", value } });
   }
@@ -296,7 +316,9 @@ export function testCancellation(node: KitNode, jobs: Jobs): void {
     await until(() => node.server.lines.some((line) => /cancelled handler.*botched/.test(line)));
   });
 
-  test.each(["shield", "saga"])("%s: shielded code that is running finishes", async (verb) => {
+  const verbs = ["shield", "saga", "release", "second"];
+  if (jobs.language === "python") verbs.push("standard");
+  test.each(verbs)("%s: shielded code that is running finishes", async (verb) => {
     const result = jobs.start(`${verb} ${verb}`);
     const call = await server.called(`hang/${verb}`);
     expect(await jobs.cancel(verb)).toBe(CancelOutcome.STOPPING);

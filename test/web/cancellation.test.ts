@@ -50,6 +50,7 @@ test("the callbacks of a promise's catch and finally can compensate", async () =
 test("the caller of a function that waits in a catch block is not shielded", async () => {
   expect(await jobs.cancelled("leak leaked")).toMatchObject(CANCELLED);
   await server.closed("hang/leaked");
+  expect(await jobs.notes("leaked")).toEqual(["caught", "a", "b"]);
 });
 
 describe("a message that has not begun", () => {

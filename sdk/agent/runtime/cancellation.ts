@@ -21,15 +21,42 @@ export function enterShield(): Shield | undefined {
 }
 
 /** Called when shielded code ends or pauses, because its caller goes on then. Returns `value`. */
-export function leaveShield<T>(shield: Shield | undefined, value: T): T {
+export function leaveShield<T>(value: T, shield: Shield | undefined): T {
   if (shield !== undefined) chain.owner = shield.outer;
   return value;
 }
 
 /** Called when shielded code goes on after a `yield`. Returns `value`. */
-export function resumeShield<T>(shield: Shield | undefined, value: T): T {
+export function resumeShield<T>(value: T, shield: Shield | undefined): T {
   if (shield !== undefined) chain.owner = shield;
   return value;
+}
+
+/** Leaves the shield at each step of a `for await`. `source` comes from the wrapper in owners.ts. */
+export function shieldSteps(source: AsyncIterable<unknown>, shield: Shield | undefined): object {
+  const steps = source[Symbol.asyncIterator]();
+  const leaving = {
+    next: () => leaveShield(steps.next(), shield),
+    return: () => leaveShield(steps.return!(), shield),
+  };
+  return { [Symbol.asyncIterator]: () => leaving };
+}
+
+export function runShielded<T>(code: () => T): T {
+  const shield = enterShield();
+  try {
+    return code();
+  } finally {
+    leaveShield(undefined, shield);
+  }
+}
+
+/** Wraps the argument of a `catch` or `finally` method. Those of the top level stay as they are, because they may be part of a schema. */
+export function shieldCallback(callback: unknown): unknown {
+  if (typeof callback !== "function" || !isInTurn()) return callback;
+  return function (this: unknown, ...args: unknown[]): unknown {
+    return runShielded((): unknown => Reflect.apply(callback, this, args));
+  };
 }
 
 /** Returns the error for a new wait of the handler, if it is refused. */

@@ -12,7 +12,7 @@ import type {
   WaitOptions,
 } from "caxton";
 import { plainAddress } from "./address.ts";
-import { controllerOf, enterShield, isShielded, leaveShield, refusalFor } from "./cancellation.ts";
+import { controllerOf, isShielded, refusalFor, runShielded } from "./cancellation.ts";
 import { bytesOf, draftOf } from "./draft.ts";
 import { CANCEL_HEADER, INFORM, REQUEST } from "../../../src/actors/message/envelope-codes.ts";
 import { SOCKET_KEY_PREFIX } from "../../../src/actors/message/socket-headers.ts";
@@ -196,12 +196,7 @@ export class HandlerContext implements Context {
   }
 
   shield<T>(code: () => T): T {
-    const shield = enterShield();
-    try {
-      return code();
-    } finally {
-      leaveShield(shield, undefined);
-    }
+    return runShielded(code);
   }
 
   write(content: Content): void {

@@ -2,10 +2,12 @@
 import type { Message } from "caxton";
 import { plainAddress } from "./address.ts";
 import {
+  CANCEL_HEADER,
   CONTENT_TYPES,
   FLAG_WANTS_REPLY,
   OTHER,
   PERFORMATIVES,
+  SHIELD_HEADER,
   TAG_CONTENT_TYPE,
   TAG_CONVERSATION_ID,
   TAG_ERROR_CODE,
@@ -161,6 +163,8 @@ export class IncomingMessage implements Message {
       const end = text.indexOf("\0");
       headers[text.slice(0, end)] ??= text.slice(end + 1);
     }
+    // They are for the node. An agent that passed them on would change its own asks.
+    for (const name of [SHIELD_HEADER, CANCEL_HEADER]) Reflect.deleteProperty(headers, name);
     rememberCookies(headers["set-cookie"]);
     return headers;
   }

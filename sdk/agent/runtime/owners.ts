@@ -7,7 +7,13 @@
 import { chain } from "./handlers.ts";
 
 export { chain };
-export { enterShield, leaveShield, resumeShield } from "./cancellation.ts";
+export {
+  enterShield,
+  leaveShield,
+  resumeShield,
+  shieldCallback,
+  shieldSteps,
+} from "./cancellation.ts";
 
 type Callback = (value: unknown) => unknown;
 type Then = (this: unknown, done?: unknown, failed?: unknown) => unknown;

@@ -43,7 +43,7 @@ export async function withRuntime(
   const code = bundle.slice(0, bundle.length - comment.length);
   const globals = webGlobalsOf(code);
   const program = parsed(code);
-  const cleanups = program === undefined ? [] : cleanupsIn(program, code);
+  const cleanups = cleanupsIn(program, code);
   const hasOwners =
     globals.some((file) => /\/(fetch|abort)\.ts$/.test(file)) || needsShields(code, cleanups);
   const runtime = (await runtimeFor(code, globals, hasOwners)) + (hasOwners ? WRAPPERS : "");
@@ -53,8 +53,8 @@ export async function withRuntime(
   const insertions = new Insertions(code);
   if (program !== undefined) {
     if (hasOwners) {
-      shieldCleanups(cleanups, insertions);
       wrapAwaits(program, insertions);
+      shieldCleanups(cleanups, insertions);
     }
     // An agent with `exportState` keeps the bundler's function names: its exported state may contain them, and the node can't check that.
     const restoresNames = !keepsBundlerNames && !/^ +exportState: \(\) => /m.test(code);

@@ -1,24 +1,25 @@
 /** Shields the author's `catch` and `finally` code, so that a cancellation lets it compensate. See sdk/agent/runtime/cancellation.ts. */
-import type { AnyNode, CallExpression, Program } from "acorn";
-import { ancestor, findNodeAt, recursive } from "acorn-walk";
+import type { AnyNode, BlockStatement, CallExpression, Program } from "acorn";
+import { ancestor, base, findNodeAt, recursive } from "acorn-walk";
 import { RUNTIME_VARIABLE } from "../../base/bundling/bundling.ts";
 import { insertedText } from "../../base/bundling/inserted-texts.ts";
 import type { Insertions } from "./insertions.ts";
-import { bodyOf, filesOf, isFunction, startOf } from "./variables/bundle-files.ts";
+import { bodyOf, filesOf, isFunction } from "./variables/bundle-files.ts";
 
-const ENTER = `${RUNTIME_VARIABLE}.enterShield()`;
-const LEAVE = `${RUNTIME_VARIABLE}.leaveShield`;
-const RESUME = `${RUNTIME_VARIABLE}.resumeShield`;
 const SHIELD = `${RUNTIME_VARIABLE}Shield`;
 
-/**
- * Returns the `catch` and `finally` blocks, and the bodies of the functions that are written as such callbacks of a promise. Leaves out the code of
- * packages, whose `catch` blocks retry calls. Also leaves out blocks that call nothing, or are inside another one in the same function.
- */
-export function cleanupsIn(program: Program, code: string): AnyNode[] {
-  const body = bodyOf(program);
+export interface Cleanups {
+  readonly blocks: readonly BlockStatement[];
+  /** The arguments of a promise's `catch` and `finally`, and the second one of its `then`. */
+  readonly callbacks: readonly AnyNode[];
+}
+
+/** Leaves out the code of packages, whose `catch` blocks retry calls. Also leaves out blocks that call nothing, or are inside another one in the same function. */
+export function cleanupsIn(program: Program | undefined, code: string): Cleanups {
+  const body = program && bodyOf(program);
   const own = body === undefined ? [] : filesOf(body, code).filter(({ isOwn }) => isOwn);
   const around = new Map<AnyNode, readonly AnyNode[]>();
+  const callbacks: AnyNode[] = [];
   for (const statement of own.flatMap(({ statements }) => statements)) {
     ancestor(statement, {
       TryStatement: ({ handler, finalizer }, _, way) => {
@@ -27,14 +28,15 @@ export function cleanupsIn(program: Program, code: string): AnyNode[] {
       },
       CallExpression: (call) => {
         const callback = cleanupCallbackOf(call);
-        if (callback?.type === "ArrowFunctionExpression" || callback?.type === "FunctionExpression")
-          around.set(callback.body, []);
+        if (callback && callback.type !== "Literal" && callback.type !== "SpreadElement")
+          callbacks.push(callback);
       },
     });
   }
-  return [...around.keys()].filter(
-    (node) => hasCall(node) && !around.get(node)!.some((outer) => around.has(outer)),
-  );
+  const isOutermost = (block: AnyNode): boolean =>
+    !around.get(block)!.some((one) => around.has(one));
+  const blocks = [...around.keys()].filter((block) => hasCall(block) && isOutermost(block));
+  return { blocks: blocks as BlockStatement[], callbacks };
 }
 
 function cleanupCallbackOf({ callee, arguments: given }: CallExpression): AnyNode | undefined {
@@ -49,35 +51,46 @@ function hasCall(node: AnyNode): boolean {
 }
 
 /** Whether the program may wait in shielded code, even if it makes no HTTP calls. */
-export function needsShields(code: string, cleanups: readonly AnyNode[]): boolean {
-  return /\bshield\b/.test(code) || (cleanups.length > 0 && /\b(ask|event|sleep)\b/.test(code));
+export function needsShields(code: string, { blocks, callbacks }: Cleanups): boolean {
+  const hasCleanups = blocks.length + callbacks.length > 0;
+  return /\bshield\b/.test(code) || (hasCleanups && /\b(ask|event|sleep)\b/.test(code));
 }
 
-export function shieldCleanups(cleanups: readonly AnyNode[], insertions: Insertions): void {
-  const wrap = (start: number, before: string, end: number, after: string): void => {
-    insertions.add(start, insertedText(before));
-    insertions.add(end, insertedText(after));
+/** Called after `wrapAwaits`, whose wrappers must be inside these. */
+export function shieldCleanups({ blocks, callbacks }: Cleanups, insertions: Insertions): void {
+  const add = (at: number, text: string): void => insertions.add(at, insertedText(text));
+  const wrap = (start: number, name: string, end: number): void => {
+    add(start, ` ${RUNTIME_VARIABLE}.${name}(`);
+    add(end, `, ${SHIELD})`);
   };
-  for (const node of cleanups) {
-    if (node.type !== "BlockStatement") {
-      wrap(node.start, `${LEAVE}(${ENTER}, (`, node.end, "))");
-      continue;
-    }
-    const last = `} finally { ${LEAVE}(${SHIELD}); }`;
-    wrap(startOf(node), `const ${SHIELD} = ${ENTER}; try {`, node.end - 1, last);
+  for (const block of blocks) {
+    add(block.start + 1, `const ${SHIELD} = ${RUNTIME_VARIABLE}.enterShield(); try {`);
+    add(block.end - 1, `} finally { ${RUNTIME_VARIABLE}.leaveShield(0, ${SHIELD}); }`);
     // The caller of a function that pauses is not shielded. The wrapper of `await` restores the shield afterwards.
-    recursive(node, undefined, {
+    recursive(block, undefined, {
       Function: () => undefined,
       AwaitExpression: ({ start, end, argument }, state, visit) => {
-        wrap(start + "await".length, ` ${LEAVE}(${SHIELD}, `, end, ")");
         visit(argument, state);
+        wrap(start + "await".length, "leaveShield", end);
+      },
+      ForOfStatement: (loop, state, visit) => {
+        base.ForOfStatement!(loop, state, visit);
+        if (!loop.await) return;
+        // The operand may be in parentheses.
+        const { code } = insertions;
+        const start = code.lastIndexOf(" of ", loop.right.start) + " of".length;
+        wrap(start, "shieldSteps", code.lastIndexOf(")", loop.body.start - 1));
       },
       YieldExpression: ({ start, end, argument, delegate }, state, visit) => {
+        if (argument) visit(argument, state);
         if (!argument || delegate) return;
-        wrap(start, `${RESUME}(${SHIELD}, `, end, ")");
-        wrap(start + "yield".length, ` ${LEAVE}(${SHIELD}, `, end, ")");
-        visit(argument, state);
+        wrap(start + "yield".length, "leaveShield", end);
+        wrap(start, "resumeShield", end);
       },
     });
+  }
+  for (const { start, end } of callbacks) {
+    add(start, `${RUNTIME_VARIABLE}.shieldCallback((`);
+    add(end, "))");
   }
 }

@@ -21,7 +21,7 @@ from .errors import AskError, HandlerEnded, call_ended
 from .failure import how_failed, release_reserve
 from .http import Response
 from .loop import Loop, milliseconds
-from .shields import is_shielded
+from .shields import Shield, Turn, is_shielded
 
 DONE, OPEN = 0, 1
 _ALL_HANDLERS = 0
@@ -63,6 +63,7 @@ _acting = _own
 def _enter(handler):
     global _own, _acting
     _own = _acting = handler
+    Turn.is_after_failure = False
 
 
 def _go_on():
@@ -151,6 +152,8 @@ def ask(
     if timeout is None:
         timeout = math.inf
     shielded = is_shielded()
+    if handler in _to_stop and not shielded:
+        raise asyncio.CancelledError
     # The host ends only the asks that a handler has sent before it learned of its cancellation.
     if cancels_receiver or (handler.is_cancelled and not shielded):
         options = _with_header(options, codes.CANCEL_HEADER)
@@ -182,7 +185,8 @@ def tell_node(handler: Handler, line: str) -> None:
     """Sends a request that the node answers itself (see src/actors/message/http-parts.ts), and ignores the answer."""
     if not handler.failed:
         request = f"{line} HTTP/1.1\r\n\r\n".encode()
-        number, _ = ask(handler, b"caxton/http/node", request, None, _with_header(None, codes.SHIELD_HEADER))
+        with Shield():
+            number, _ = ask(handler, b"caxton/http/node", request, None)
         del _asks[number]
 
 
@@ -248,6 +252,7 @@ def answered(message, number: int, is_failure: bool) -> None:
     if is_failure and asker.is_cancelled and message._error_code == _CANCELLED_CODE:
         future.cancel()
     elif is_failure:
+        Turn.is_after_failure = number in _shielded_asks
         error = AskError(message._error_code, message.text)
         if (facts := message.headers.get("caxton-failure")) is not None:
             error._facts = tuple(facts.split())

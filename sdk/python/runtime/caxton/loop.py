@@ -3,12 +3,12 @@ as messages. So everything that waits is in the actor's memory, which is durable
 """
 
 import asyncio
-from asyncio import events
+from asyncio import events, futures
 from collections import deque
 
 import _caxton
 
-from .shields import context_of_task, is_shielded
+from .shields import Turn, context_of_task, is_shielded
 
 # The longest delay that the host keeps exactly, some 285,000 years.
 _MS_MAX = 2**53
@@ -62,6 +62,8 @@ class Loop(asyncio.AbstractEventLoop):
     def fire(self, number: int) -> None:
         handle = self._timers.pop(number, None)
         if handle is not None:
+            # A sleep just goes on. Other timers, such as that of asyncio.timeout, make a wait fail.
+            Turn.is_after_failure = handle.is_shielded and handle._callback is not futures._set_result_unless_cancelled
             self._ready.append(handle)
 
     def call_soon(self, callback, *args, context=None):

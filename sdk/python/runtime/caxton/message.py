@@ -90,6 +90,9 @@ class Message:
         for value in self._extensions(codes.TAG_HEADER):
             key, _, text = value.decode().partition("\0")
             headers.setdefault(key, Cookies(text) if key == "set-cookie" else text)
+        # They are for the node. An agent that passed them on would change its own asks.
+        for name in (codes.SHIELD_HEADER, codes.CANCEL_HEADER):
+            headers.pop(name, None)
         return headers
 
     @property

@@ -13,6 +13,7 @@ import time
 
 import _caxton
 
+from . import shields
 from .failure import traced
 from .upgrade.files import note_draw
 
@@ -128,6 +129,7 @@ def install():
     time.sleep = threading.Condition.wait = threading.Thread.start = _wait
     # An agent has one loop, which always runs. LangGraph sets it again.
     asyncio.set_event_loop = lambda loop: None
+    asyncio.shield = shields.shield
     sys.stdout = _output(_INFO)
     sys.stderr = _output(_ERROR)
     logging.basicConfig(level=logging.DEBUG, handlers=[_Handler()])

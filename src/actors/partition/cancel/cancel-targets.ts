@@ -32,16 +32,14 @@ export function byRequest(request: PendingMessage): Matcher {
     senderOf(bytes, offset) === sender;
 }
 
-/** Returns the matching messages, oldest first. */
-export function targetsIn(actor: Actor | undefined, matches: Matcher): Target[] {
-  const targets: Target[] = [];
+/** Yields the matching messages, oldest first. */
+export function* targetsIn(actor: Actor | undefined, matches: Matcher): Generator<Target> {
   for (const handler of actor?.handlers.values() ?? []) {
     const { seq, envelope } = handler.root;
-    if (matches(envelope, 0)) targets.push({ seq, sender: senderOf(envelope), handler });
+    if (matches(envelope, 0)) yield { seq, sender: senderOf(envelope), handler };
   }
   for (const message of actor?.inbox ?? []) {
     const { seq, bytes, offset } = message;
-    if (matches(bytes, offset)) targets.push({ seq, sender: senderOf(bytes, offset), message });
+    if (matches(bytes, offset)) yield { seq, sender: senderOf(bytes, offset), message };
   }
-  return targets;
 }

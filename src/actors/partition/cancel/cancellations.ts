@@ -43,6 +43,7 @@ interface ClientId {
 interface Search {
   readonly address: string;
   readonly matches: Matcher;
+  readonly targetsMax: number;
   /** Whether the message may be a send, which can be in a page of the mailbox. */
   readonly mayBeInPage: boolean;
   /** Called while the open frame has ENTRY_BYTES of space. Gets an error if the actor or its mail can't be read. */
@@ -89,6 +90,7 @@ export class Cancellations {
     this.#search({
       address,
       matches: byId(input),
+      targetsMax: Infinity,
       mayBeInPage: idOf?.().entry?.wantsReply !== true,
       found: (targets) => {
         const result = this.#decide(input, targets, idOf);
@@ -144,23 +146,31 @@ export class Cancellations {
     const address = receiverOf(request.bytes, request.offset);
     const found = (targets: Target[] | Error): void => {
       if (request.consumed) return;
-      // The newest one, because an ephemeral asker uses the same numbers again after a restart.
-      const target = targets instanceof Error ? undefined : targets.at(-1);
+      if (targets instanceof Error)
+        this.#host.ports.logError(address, `dropped a cancellation: ${targets.message}`);
+      const target = targets instanceof Error ? undefined : targets[0];
       const message = target?.handler?.isCancelled === true ? undefined : target?.seq;
       const isLogged = request.logPosition >= 0;
       if (!isLogged) this.#host.state.consume(undefined, request.seq);
       this.#write({ actor: address, message, request: isLogged ? request.seq : undefined });
     };
-    this.#search({ address, matches: byRequest(request), mayBeInPage: false, found });
+    this.#search({
+      address,
+      matches: byRequest(request),
+      targetsMax: 1,
+      mayBeInPage: false,
+      found,
+    });
   }
 
   #search(search: Search): void {
     const host = this.#host;
     const { state, frames, waker } = host;
-    const { address, matches, mayBeInPage } = search;
+    const { address, matches, targetsMax, mayBeInPage } = search;
     const look = (): void => {
       const actor = state.actorByAddress(address);
-      const targets = waker.damageOf(address) ?? targetsIn(actor, matches);
+      const targets =
+        waker.damageOf(address) ?? targetsIn(actor, matches).take(targetsMax).toArray();
       if (targets instanceof Error || !needsPage(actor, targets, mayBeInPage)) {
         search.found(targets);
         return;
@@ -208,10 +218,9 @@ export class Cancellations {
   }
 }
 
-/** Whether the mailbox's next page must be loaded first: to find the message, or because the front of a mailbox is never empty. */
+/** Whether the mailbox's next page must be loaded first: to find the message, or to leave two messages in the front, of which one may be running. */
 function needsPage(actor: Actor | undefined, targets: Target[], mayBeInPage: boolean): boolean {
   if (actor === undefined || actor.inbox.pages.length === 0) return false;
   if (targets.length === 0) return mayBeInPage;
-  const { first } = actor.inbox;
-  return targets.some(({ message }) => message === first) && actor.inbox.endsFront(first!);
+  return actor.inbox.first?.next?.next === undefined && targets.some(({ message }) => message);
 }

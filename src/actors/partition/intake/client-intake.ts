@@ -195,6 +195,8 @@ export class ClientIntake {
     logged = request.envelope,
   ): "admitted" | Refusal | undefined {
     const { envelope, message, requestId } = request;
+    // The message may have been cancelled while it waited.
+    if (message !== undefined && this.answerRepeat(request, message)) return undefined;
     const receiver = receiverOf(envelope);
     const before = this.refusedReceivers.get(receiver);
     const refusal = before ?? refusalOf(this.processor, envelope, message !== undefined);

@@ -36,7 +36,7 @@ export type HttpResult =
     }
   | { readonly kind: "cancelled" };
 
-const CANCELLED = "The agent has cancelled the call.";
+const ABORTED = "The agent has cancelled the call.";
 
 export class HttpMail {
   private readonly state: PartitionState;
@@ -88,11 +88,11 @@ export class HttpMail {
       return;
     }
     if (result.kind === "cancelled") {
-      this.abandon(ask, CANCELLED);
+      this.abandon(ask, ABORTED);
       return;
     }
     const other = result.cancelled === undefined ? undefined : asks.get(result.cancelled);
-    if (other?.actor === actor) this.abandon(other, CANCELLED);
+    if (other?.actor === actor) this.abandon(other, ABORTED);
     const { receiver, extensions } = envelopeParts(request.envelope, 0);
     const envelope = encodeEnvelope({
       flags: FLAG_REPLY,

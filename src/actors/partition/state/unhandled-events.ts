@@ -62,8 +62,8 @@ export function cancelWait(
     keepEvents(state, actor, queued, atMs, reason);
   } else if (ask.request === undefined) {
     const ending = state.addAsk(number, actor, ask.rootSeq, CANCELLED_DEADLINE_MS);
-    ending.receiver = ask.receiver;
-    ending.cancelsReceiver = ask.cancelsReceiver;
+    const { receiver, isShielded, cancelsReceiver } = ask;
+    Object.assign(ending, { receiver, isShielded, cancelsReceiver });
   }
 }
 

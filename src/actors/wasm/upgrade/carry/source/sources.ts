@@ -9,11 +9,11 @@ import {
   parseProgram,
   runtimeOutlineOf,
 } from "../../../heap/program-outline.ts";
-import { withoutInsertedTexts } from "../../../../../base/bundling/inserted-texts.ts";
 import { type NumberedObject, numberedObjectIn } from "./enum-objects.ts";
 import { FirstUses } from "./first-uses.ts";
 import { AWAIT_WRAPPER, isAssigned, keyName, nameOf } from "./node-names.ts";
 import { StoredForms } from "./stored-forms.ts";
+import { WrittenText } from "./written-text.ts";
 
 /** A function, a class or a static block. */
 export interface Source {
@@ -87,10 +87,12 @@ export class Sources {
   readonly firstUses = new FirstUses();
   readonly fileAt: (position: number) => { path: string; origin: string };
   readonly #text: string;
+  readonly #written: WrittenText;
   readonly #lineStarts = [0];
 
   constructor(program: Uint8Array) {
     const text = (this.#text = Buffer.from(program).toString());
+    this.#written = new WrittenText(text);
     for (let end = text.indexOf("\n"); end >= 0; end = text.indexOf("\n", end + 1))
       this.#lineStarts.push(end + 1);
     const [runtime, bundle] = [runtimeOutlineOf(program), outlineOf(program)];
@@ -104,6 +106,7 @@ export class Sources {
       ({ start }) => this.fileAt(start).origin === AUTHOR,
     );
     fullAncestor(tree, (node, _, way) => {
+      this.#written.add(node);
       if (SOURCE_TYPE.test(node.type) && way.length > WRAPPER_DEPTH)
         this.#add(way, this.fileAt(node.start));
       if (!READ_TYPE.test(node.type) || this.fileAt(node.start).origin !== AUTHOR) return;
@@ -210,7 +213,7 @@ export class Sources {
 
   /** Returns the text without its indentation. */
   textOf({ start, end }: Pick<Source, "start" | "end">): string {
-    return withoutInsertedTexts(this.#text.slice(start, end)).replaceAll(/\n */g, "\n");
+    return this.#written.slice(start, end).replaceAll(/\n */g, "\n");
   }
 
   conditionsOf({ conditions }: Source): string {
