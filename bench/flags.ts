@@ -196,6 +196,11 @@ export const failover = {
   killNats: { type: "boolean", default: false, describe: "also kill the node's nats-server" },
 } as const;
 
+export const cancellation = {
+  ...cluster,
+  rounds: { type: "number", default: 60, describe: "jobs to cancel" },
+} as const;
+
 export const clusterThroughput = {
   ...cluster,
   inFlight: load.inFlight,

@@ -7,6 +7,7 @@ import { COMMON_OPTIONS, scenario } from "./harness/scenario.ts";
 import { access } from "./scenarios/access.ts";
 import { activate } from "./scenarios/activate.ts";
 import { clients } from "./scenarios/clients.ts";
+import { cancellation } from "./scenarios/cancellation.ts";
 import { clusterThroughput } from "./scenarios/cluster-throughput.ts";
 import { density } from "./scenarios/density.ts";
 import { door } from "./scenarios/door.ts";
@@ -95,6 +96,13 @@ const SCENARIOS = [
     "how long clients wait while nodes are drained",
     flags.clusterLoad("nodes to drain"),
     handover,
+    "shared",
+  ),
+  scenario(
+    "cancellation",
+    "how long agents on three nodes call a model after their job is cancelled",
+    flags.cancellation,
+    cancellation,
     "shared",
   ),
   scenario(

@@ -66,6 +66,10 @@ export class Wire {
     return answer.reply!.content;
   }
 
+  async cancel(receiver: string, id: string): Promise<void> {
+    await promised((done) => this.#messages.cancelMessage({ receiver, id }, done));
+  }
+
   async actor(address: string): Promise<Actor> {
     const answer = await promised<GetActorResponse>((done) =>
       this.#actors.getActor({ address }, done),

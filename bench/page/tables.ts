@@ -113,6 +113,7 @@ export const TABLES: Readonly<Record<string, Table>> = {
     ["remote-ask --replicas 1 --seconds 6", "an ask through another node", "adds {forwarding_p50_ms} ms"],
     ["failover --replicas 1", "failover after a node is killed", "p50 {p50_ms} ms, at most {max_ms} ms"],
     ["failover --kill-nats --rounds 4", "the same if its nats-server dies too", "p50 {p50_ms} ms, at most {max_ms} ms"],
+    ["cancellation --replicas 1", "the last model call of three agents on three nodes, after a cancellation", "p50 {last_call_p50_ms} ms, at most {last_call_max_ms} ms"],
     ["handover --replicas 1 --rounds 4", "draining a node", "clients wait at most {longest_wait_ms} ms, with {errors} errors"],
   ] },
   messages: { head: ["agent", "CPU time per message", "fuel per message", "log per message"], rows:

@@ -216,6 +216,12 @@ test("verifies the backlog of sleepers after a kill and a takeover", async () =>
   await expect(bench(...flags)).rejects.toThrow(/needs --storage/);
 });
 
+test("measures the last call of a cancelled job", async () => {
+  const report = await bench("cancellation", "--rounds", "2", "--replicas", "1");
+  expectFigures(report, ["answer_p50_ms"]);
+  expect(report.figures["last_call_max_ms"]).toBeGreaterThanOrEqual(0);
+});
+
 test("measures what standbys read, and a takeover", async () => {
   const flags = ["--actors", "300", "--interval-ms", "250", "--rounds", "4"];
   const report = await bench("standbys", ...flags, "--storage", "jetstream-fast");

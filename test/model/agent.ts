@@ -27,7 +27,8 @@ export const hasKnownTurns = (key: string): boolean => !key.startsWith(`${ROOM}-
 
 /**
  * The list is in a variable and in the key-value state. Reading the latter wakes no actor. An item `KEY:REST` is passed on to
- * that actor. A flaky item fails after an `await` when the actor gets it for the first time.
+ * that actor. A flaky item fails after an `await` when the actor gets it for the first time. An endless item is added when it is
+ * cancelled.
  */
 export const sourceOf = (version: number): string => `
 const items = [];
@@ -47,7 +48,14 @@ async function add(item, ctx) {
 export async function onMessage(message, ctx) {
   const item = message.headers["x-item"] ?? message.text.trimEnd();
   if (item === "destroy") return ctx.destroy();
-  if (item !== "") await add(item, ctx);
+  if (item.startsWith("endless")) {
+    try {
+      await ctx.sleep(1e9);
+    } finally {
+      await ctx.sleep(0);
+      await add(item, ctx);
+    }
+  } else if (item !== "") await add(item, ctx);
   if (message.headers["x-item"] === undefined) return padded(item, JSON.stringify(items));
   const left = [...items];
   const pull = async (stream) => {

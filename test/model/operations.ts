@@ -38,6 +38,8 @@ export type Operation =
   /** As a prefix, the key also matches the actor's forks. */
   | { kind: "delete"; key: string; isPrefix?: boolean }
   | { kind: "destroy"; key: string }
+  /** Cancels a running message, which adds its item as compensation. While the agent is suspended, cancels the oldest waiting one. */
+  | { kind: "cancel"; key: string }
   | { kind: "rollback"; restores: boolean }
   | { kind: "quota"; isSet: boolean }
   /** While set, new messages and their replies are logged in parts. */
@@ -77,6 +79,7 @@ export function operationsOf(seed: number, length: number): Operation[] {
     () => [{ kind: "delete", key: key(), isPrefix: toss() }],
     () => [random.chance(0.8) ? { kind: "destroy", key: key() } : { kind: "expire" }],
     () => [{ kind: "split" }],
+    () => [{ kind: "cancel", key: key() }],
     () => (toss() ? [pick([deploy, rollback()])] : [deploy, ...some(random.below(3)), rollback()]),
     () => [
       { kind: "rollout" },

@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { expect } from "vitest";
 import { type CaxtonClient, CaxtonError } from "../../sdk/client-ts/index.ts";
+import { CancelOutcome } from "../../src/gen/caxton/v1/message.ts";
 import { manifest } from "../support/wire.ts";
 import { addressOf, AGENT, hasKnownTurns, keyOf, padded, ROOM, sourceOf, SPEC } from "./agent.ts";
 import { compare, expectSoon, lettersOf } from "./compare.ts";
@@ -28,6 +29,7 @@ const WHILE_SUSPENDED = new Set([
   "send",
   "batch",
   "retry",
+  "cancel",
   "kill",
   "large",
   "deploy",
@@ -155,6 +157,8 @@ class Run {
         return this.#delete(operation.key, operation.isPrefix);
       case "destroy":
         return this.#destroy(operation.key);
+      case "cancel":
+        return this.#model.isSuspended ? this.#cancelWaiting() : this.#cancel(operation.key);
       case "expire":
         return this.#expire();
       case "split":
@@ -185,9 +189,9 @@ class Run {
 
   // --- Messages ---
 
-  #item(key: string, isFlaky = false): Item {
+  #item(key: string, isFlaky = false, kind = isFlaky ? "flaky" : "item"): Item {
     const size = this.#isLarge ? "-large" : "";
-    return { key, item: `${isFlaky ? "flaky" : "item"}-${++this.#count}${size}` };
+    return { key, item: `${kind}-${++this.#count}${size}` };
   }
 
   #items({ keys, via }: Batch): Item[] {
@@ -236,6 +240,32 @@ class Run {
     accept(this.#model, item);
     const { items } = this.#model.actors.get(item.key)!;
     expect(await answer).toEqual(item.item.startsWith("flaky") ? "failed" : items);
+  }
+
+  async #cancel(key: string): Promise<void> {
+    const item = this.#item(key, false, "endless");
+    if (!(await this.#isAdmitted(key, this.#sendOne(item)))) return;
+    const { actors, messages } = this.#client;
+    const address = addressOf(key);
+    const waits = async (): Promise<boolean> =>
+      (await actors.getActor({ address })).waits.some(({ messageId }) => messageId === item.item);
+    await expectSoon(waits, true, this.#waitMsMax);
+    const { outcome } = await messages.cancelMessage({ receiver: address, id: item.item });
+    expect(outcome).toBe(CancelOutcome.STOPPING);
+    accept(this.#model, item);
+  }
+
+  async #cancelWaiting(): Promise<void> {
+    const { waiting } = this.#model;
+    // The message of a retried dead letter may have an id that the test does not know.
+    const index = waiting.findIndex(({ item }) => item.startsWith("item"));
+    if (index < 0) return;
+    const [{ key, item }] = waiting.splice(index, 1) as [Item];
+    const request = { receiver: addressOf(key), id: item };
+    const { outcome } = await this.#client.messages.cancelMessage(request);
+    expect(outcome).toBe(CancelOutcome.REMOVED);
+    // The message has created the actor.
+    actorOf(this.#model, key);
   }
 
   async #stream(item: Item): Promise<void> {

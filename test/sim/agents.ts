@@ -65,6 +65,7 @@ function manifestOf(id: number, agent: string, swarm: Swarm): AgentManifest {
     description: "",
     durability: agent === EPHEMERAL ? "ephemeral" : "durable",
     reentrant: agent === REENTRANT,
+    cancelGraceMs: 150,
     expireAfterIdleMs: swarm.hasEnds ? swarm.loadMs / 10 : undefined,
     limits: {
       memoryPagesMax: 1,

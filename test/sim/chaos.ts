@@ -44,50 +44,21 @@ export class Chaos {
   }
 
   start(): void {
+    const { swarm, operator, reverter } = this.ports;
     this.scheduleFault();
-    this.scheduleRelease();
-    this.scheduleDeletion();
-    this.scheduleDeclaration();
-    this.scheduleRevert();
+    if (swarm.releaseEveryMs !== undefined)
+      this.every(swarm.releaseEveryMs, () => operator.release());
+    if (swarm.hasDeletions) this.every(swarm.loadMs / 30, () => operator.erase());
+    if (swarm.hasNamespaces) this.every(swarm.loadMs / 10, () => operator.declare());
+    if (swarm.hasReverts) this.every(swarm.loadMs / 60, () => reverter.step());
+    if (swarm.hasCancels) this.every(swarm.loadMs / 100, () => operator.cancel());
   }
 
-  private scheduleRevert(): void {
-    const { swarm, timeline, reverter } = this.ports;
-    if (!swarm.hasReverts) return;
-    timeline.after(swarm.loadMs / 60, () => {
+  private every(ms: number, step: () => void): void {
+    this.ports.timeline.after(ms, () => {
       if (this.hasEnded) return;
-      reverter.step();
-      this.scheduleRevert();
-    });
-  }
-
-  private scheduleRelease(): void {
-    const { swarm, timeline, operator } = this.ports;
-    if (swarm.releaseEveryMs === undefined) return;
-    timeline.after(swarm.releaseEveryMs, () => {
-      if (this.hasEnded) return;
-      operator.release();
-      this.scheduleRelease();
-    });
-  }
-
-  private scheduleDeletion(): void {
-    const { swarm, timeline, operator } = this.ports;
-    if (!swarm.hasDeletions) return;
-    timeline.after(swarm.loadMs / 30, () => {
-      if (this.hasEnded) return;
-      operator.erase();
-      this.scheduleDeletion();
-    });
-  }
-
-  private scheduleDeclaration(): void {
-    const { swarm, timeline, operator } = this.ports;
-    if (!swarm.hasNamespaces) return;
-    timeline.after(swarm.loadMs / 10, () => {
-      if (this.hasEnded) return;
-      operator.declare();
-      this.scheduleDeclaration();
+      step();
+      this.every(ms, step);
     });
   }
 

@@ -224,9 +224,27 @@ export class Checks {
     }
   }
 
+  /** Checks that cancelled handlers have ended, and that a message whose cancellation was `removed` was never handled. */
+  checkCancelled(reported: ReadonlySet<string>): void {
+    const { ledger, ports } = this;
+    const logged = new Set(this.shadows.flatMap(({ withdrawn }) => [...withdrawn]));
+    const lost = ports.swarm.faults.has("tailLosses") ? [] : [...reported.difference(logged)];
+    promise(lost.length === 0, () => `the cancellation of ${lost.join()} was reported and is lost`);
+    for (const { handlers, address } of this.shadows.flatMap(({ state }) => [...state.actors])) {
+      const isOver = handlers.values().every(({ isCancelled }) => !isCancelled);
+      promise(isOver, () => `a cancelled handler of ${address} has never ended`);
+    }
+    for (const token of logged) {
+      ports.coverage.hit("waiting message cancelled");
+      const isKeptOut = !ledger.handled.has(token) || ledger.mayBeShared(token);
+      promise(isKeptOut, () => `${token} was cancelled while it waited, and was handled`);
+    }
+  }
+
   private checkEnded(token: string): void {
     const isDead = this.shadows.some(
-      ({ deadLettered, removed }) => deadLettered.has(token) || removed.has(token),
+      ({ deadLettered, removed, withdrawn }) =>
+        deadLettered.has(token) || removed.has(token) || withdrawn.has(token),
     );
     promise(
       isDead || this.ledger.handled.has(token),

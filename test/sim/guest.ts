@@ -1,5 +1,6 @@
 /** Gives scripted agents the real host calls of the current turn, with a small memory. */
 import { VARIANT_PREFIX } from "../../src/actors/agent/flags.ts";
+import { TAG_HEADER } from "../../src/actors/message/envelope-codes.ts";
 import { DRAFT_HEADER_BYTES } from "../../src/actors/message/envelope.ts";
 import { caxtonImports } from "../../src/actors/wasm/host/host-calls.ts";
 import type { TurnContext } from "../../src/actors/wasm/host/turn-context.ts";
@@ -108,14 +109,20 @@ export class Guest {
     return this.bytes.write(text, at);
   }
 
-  private draft(receiver: string, plan: Plan): number {
+  private draft(receiver: string, plan: Plan, header?: string): number {
     const { bytes } = this;
     const content = contentOf(plan);
     bytes.fill(0, 0, DRAFT_HEADER_BYTES);
     bytes.writeUInt16LE(receiver.length, 4);
     bytes.writeUInt32LE(Buffer.byteLength(content), 12);
     this.write(DRAFT_HEADER_BYTES, receiver);
-    const end = DRAFT_HEADER_BYTES + receiver.length;
+    let end = DRAFT_HEADER_BYTES + receiver.length;
+    if (header !== undefined) {
+      const length = this.write(end + 4, `${header}\0`);
+      bytes.writeUInt32LE(TAG_HEADER | (length << 16), end);
+      bytes.writeUInt32LE(4 + length, 8);
+      end += 4 + length;
+    }
     return end + this.write(end, content);
   }
 
@@ -136,8 +143,8 @@ export class Guest {
     this.host.send(0, this.draft(to, this.placed(plan)));
   }
 
-  ask(to: string, ms: number, plan: Plan): bigint {
-    return this.host.ask(0, this.draft(to, this.placed(plan)), ms);
+  ask(to: string, ms: number, plan: Plan, header?: string): bigint {
+    return this.host.ask(0, this.draft(to, this.placed(plan), header), ms);
   }
 
   reply(bytes: number): void {

@@ -5,7 +5,7 @@ import { TRAIT } from "../../src/actors/partition/state/agent-sleepers.ts";
 export function isIdle({ state, frames }: PartitionProcessor): boolean {
   return (
     state.counters.pending === 0 &&
-    state.asks.size === 0 &&
+    state.asks.size + state.owedRequests.size === 0 &&
     [...state.agents.values()].every(
       ({ sleepers }) => !sleepers?.has(TRAIT.asks | TRAIT.timers | TRAIT.promises),
     ) &&
@@ -15,7 +15,7 @@ export function isIdle({ state, frames }: PartitionProcessor): boolean {
     [...state.actors].every(({ timers }) => timers.size === 0) &&
     [...state.actors].every(({ handlers, revision }) => {
       // A reentrant actor may have handlers that only wait for a new message.
-      return handlers.size === 0 || revision.manifest.reentrant;
+      return handlers.values().every((one) => revision.manifest.reentrant && !one.isCancelled);
     })
   );
 }

@@ -39,6 +39,7 @@ import {
   EFFECT_UNNUMBERED,
   sentMessageAt,
 } from "../../src/actors/message/effects.ts";
+import { CANCELLED, isCancellationRequest } from "../../src/actors/message/cancellation.ts";
 import {
   Assembly,
   headOfPart,
@@ -356,8 +357,9 @@ export class Ledger {
   }
 
   private bear(envelope: Buffer): void {
-    const isAnswer = (envelopeFlags(envelope, 0) & (FLAG_REPLY | FLAG_FAILURE)) !== 0;
-    if (!isAnswer) this.born.add(tokenOf(envelope, 0));
+    const flags = envelopeFlags(envelope, 0);
+    if (isCancellationRequest(flags)) this.ports.coverage.hit("cancellation followed an ask");
+    else if ((flags & (FLAG_REPLY | FLAG_FAILURE)) === 0) this.born.add(tokenOf(envelope, 0));
   }
 
   private turn(
@@ -418,6 +420,7 @@ export class Ledger {
       () => `${token} was handled by ${before ?? ""} and again by ${where}`,
     );
     this.handled.set(token, where);
+    if (note.token.includes("cancellation")) this.ports.coverage.hit("handler cancelled");
     if (turn.open) this.opened.add(token);
     promise(
       actor.possible.some(
@@ -456,6 +459,12 @@ export class Ledger {
     return (
       (this.repeated.has(rootOf(token)) || this.retries > 0) && this.hasStartedOver(note.sender)
     );
+  }
+
+  /** Whether the token may belong to more than one message. */
+  mayBeShared(token: string): boolean {
+    const isReverted = this.books.some(({ replacements }) => replacements.mayRecur(token));
+    return this.retries > 0 || this.repeated.has(rootOf(token)) || isReverted;
   }
 
   private hasStartedOver(actor: string): boolean {
@@ -552,7 +561,8 @@ export class Ledger {
         coverage.hit("actor released");
         return;
       case "end-handlers":
-        coverage.hit("handlers ended by their actor");
+        if (control.code === CANCELLED.code) coverage.hit("cancelled handler ended by the node");
+        else coverage.hit("handlers ended by their actor");
         return;
       case "dead-letter-retry":
         this.retries++;

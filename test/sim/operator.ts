@@ -10,10 +10,12 @@ import type { Control } from "../../src/actors/partition/control.ts";
 import type { AgentRevision } from "../../src/actors/agent/agent-revision.ts";
 import type { FlagRule } from "../../src/actors/agent/flags.ts";
 import { hashAddressText, partitionOf } from "../../src/actors/message/address.ts";
+import { idOf, receiverOf, senderOf } from "../../src/actors/message/envelope.ts";
 import {
   addressOf,
   AGENTS,
   environmentOf,
+  EPHEMERAL,
   FLAGS,
   FOREIGN,
   TEMPORARY,
@@ -47,6 +49,8 @@ export class Operator {
   private generation = 0;
   /** Tokens of retried dead letters. The order of these messages is not guaranteed. */
   readonly retried = new Set<string>();
+  /** Tokens of the messages whose cancellation had the outcome `removed`. */
+  readonly withdrawn = new Set<string>();
 
   constructor(ports: OperatorPorts) {
     this.ports = ports;
@@ -148,6 +152,33 @@ export class Operator {
     const node = this.ports.at(partition);
     const name = String(random.below(2));
     node?.attempt(node.query({ kind: "renew", partition, name, replacesPacks: true }));
+  }
+
+  /** Cancels a message that waits or has an open handler. Some cancellations arrive twice. */
+  cancel(): void {
+    const { random, swarm } = this.ports;
+    const partition = random.below(swarm.partitions);
+    const node = this.ports.at(partition);
+    const state = node?.processor(partition)?.state;
+    if (state === undefined || !supports(state.clusterVersion, "cancellation")) return;
+    const envelopes = this.ports
+      .actorsIn(state)
+      .flatMap(({ handlers, inbox }) => [
+        ...Array.from(handlers.values(), ({ root }) => root.envelope),
+        ...Array.from(inbox, ({ bytes, offset }) => bytes.subarray(offset)),
+      ])
+      .filter((envelope) => idOf(envelope, 0) !== "");
+    if (envelopes.length === 0) return;
+    const envelope = pick(random, envelopes);
+    const [receiver, id, sender] = [receiverOf, idOf, senderOf].map((read) => read(envelope, 0));
+    const query = { kind: "cancel", partition, receiver: receiver!, id: id!, sender } as const;
+    const token = tokenOf(envelope, 0);
+    const note = (outcome: unknown): void => {
+      if (outcome === "removed" && !receiver!.startsWith(EPHEMERAL))
+        this.withdrawn.add(token);
+    };
+    for (let times = random.chance(0.2) ? 2 : 1; times > 0; times--)
+      node!.attempt(node!.query(query).then(note));
   }
 
   private handle(partition: number, actor: string): void {

@@ -1,5 +1,6 @@
 /** The content of messages to scripted agents: operations that the agent runs. */
 import { promise } from "./failure.ts";
+import { isCancellationNotice } from "../../src/actors/message/cancellation.ts";
 import { FLAG_CANCEL } from "../../src/actors/message/envelope-codes.ts";
 import { AT_CORRELATION, envelopeFlags, envelopeParts } from "../../src/actors/message/envelope.ts";
 
@@ -9,6 +10,8 @@ export type Op =
       readonly op: "ask";
       readonly to: string;
       readonly ms: number;
+      /** Name of a header without a value. */
+      readonly header?: string | undefined;
       readonly plan: Plan;
       readonly then: readonly Op[];
     }
@@ -68,6 +71,7 @@ export function tokenOf(envelope: Buffer, offset: number): string {
     ? planOf(envelope, offset)
     : NO_PLAN;
   if (token !== undefined) return token;
+  if (isCancellationNotice(envelope, offset)) return `answer to the cancellation of ${id}`;
   if (id !== "") return id;
   const kind = (envelopeFlags(envelope, offset) & FLAG_CANCEL) === 0 ? "answer" : CANCEL;
   return `${kind} ${envelope.readBigUInt64LE(offset + AT_CORRELATION)}`;

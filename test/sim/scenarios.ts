@@ -17,7 +17,7 @@ const PLAIN: Partial<Swarm> = {
   ...{ partitions: 2, workers: 2, keys: 3, requests: 40, streamed: 0, badHandlers: 0 },
   ...{ loadMs: 2000, faultEveryMs: 100, appendMs: 5, releaseEveryMs: undefined },
   ...{ hasNamespaces: false, hasQuotas: false, hasReverts: false, hasDeletions: false },
-  hasEnds: false,
+  ...{ hasEnds: false, hasCancels: false },
   faults: new Set(),
 };
 const CLUSTER: Partial<Swarm> = { ...PLAIN, nodes: 3, standbys: 1, requests: 15, loadMs: 4000 };
@@ -150,6 +150,16 @@ export const SCENARIOS: readonly Scenario[] = [
     name: "deletions of actors",
     swarm: { ...PLAIN, hasDeletions: true },
     branches: ["actor deleted", "client told that the actor was deleted"],
+  },
+  {
+    name: "kills during cancellations",
+    swarm: { ...PLAIN, ...faults("kills"), ...MANY_CHECKPOINTS, hasCancels: true },
+    branches: [
+      "waiting message cancelled",
+      "handler cancelled",
+      "cancellation followed an ask",
+      "cancelled handler ended by the node",
+    ],
   },
   {
     name: "kills during reverts",

@@ -121,7 +121,7 @@ function runOp(memory: Memory, guest: Guest, handler: string, op: Op): void {
       guest.send(op.to, op.plan);
       return;
     case "ask":
-      await_(memory, handler, `ask ${guest.ask(op.to, op.ms, op.plan)}`, op.then);
+      await_(memory, handler, `ask ${guest.ask(op.to, op.ms, op.plan, op.header)}`, op.then);
       return;
     case "reply":
       if (!guest.hasReplied) guest.reply(op.bytes);

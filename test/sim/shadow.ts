@@ -28,6 +28,8 @@ export class Shadow {
   readonly deadLettered = new Map<string, DeadLettered>();
   /** Tokens of the messages that were in the mailbox of an actor when it was removed. */
   readonly removed = new Set<string>();
+  /** Tokens of the messages that were cancelled while they waited. */
+  readonly withdrawn = new Set<string>();
   /** Erased keys of the ids whose window has ended. Live processing dates a deletion before its frame, and may renew them. */
   readonly lapsed = new Set<string>();
   /** Ids up to this time had outlived an earlier window. A recovery may have kept them, and a longer window renews them. */
@@ -52,6 +54,12 @@ export class Shadow {
       const { bytes, offset, crashMarkers } = message;
       this.deadLettered.set(tokenOf(bytes, offset), { code: rest[2], crashMarkers });
       deadLetter(message, ...rest);
+    };
+    const withdraw = state.withdraw.bind(state);
+    state.withdraw = (actor, seq) => {
+      const message = withdraw(actor, seq);
+      this.withdrawn.add(tokenOf(message.bytes, message.offset));
+      return message;
     };
     const deliver = state.deliver.bind(state);
     state.deliver = (bytes, offset, length, log, isRetried, overQuota) => {

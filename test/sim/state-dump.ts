@@ -6,6 +6,7 @@ import type { RestorePoint } from "../../src/actors/partition/state/restore-poin
 import type { PendingMessage } from "../../src/actors/partition/state/pending-message.ts";
 import type { PartitionState } from "../../src/actors/partition/state/partition-state.ts";
 import { ENVELOPE_HEADER_BYTES, envelopeParts } from "../../src/actors/message/envelope.ts";
+import { EPHEMERAL } from "./agents.ts";
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 
@@ -37,11 +38,12 @@ export function dumpState(state: PartitionState): Record<string, unknown> {
     asks: sorted(
       [...state.asks.values()]
         .filter(isDurable)
-        .map(({ number, actor, rootSeq, deadlineMs, request }) => [
+        .map(({ number, actor, rootSeq, deadlineMs, request, ...rest }) => [
           number,
           actor.address,
           rootSeq,
           deadlineMs,
+          [rest.receiver, rest.isShielded, rest.cancelsReceiver],
           request && [startOf(request), request.mayHaveLeft],
         ]),
     ),
@@ -63,6 +65,9 @@ export function dumpState(state: PartitionState): Record<string, unknown> {
       letter.logPosition,
       hex(letter.envelope),
     ]),
+    owedRequests: sorted(
+      [...state.owedRequests].filter(([, owed]) => !`${owed.sender} ${owed.receiver}`.includes(EPHEMERAL)),
+    ),
     clusterVersion: state.clusterVersion,
     settings: state.settings ?? "none",
     namespaces: [state.namespaceGeneration, ...state.namespaces],
@@ -93,9 +98,10 @@ function dumpActor(actor: Actor, state: PartitionState): unknown[] {
     variantsNow(actor),
     isHeld ? [phase.code, phase.reason] : "may run",
     sorted(
-      [...actor.handlers].map(([seq, { replied, root }]) => [
+      [...actor.handlers].map(([seq, { replied, isCancelled, root }]) => [
         seq,
         replied,
+        isCancelled,
         root.flags,
         hex(root.envelope),
       ]),

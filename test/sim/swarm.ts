@@ -83,6 +83,8 @@ export interface Swarm {
   readonly hasEnds: boolean;
   /** Whether agents and clients send contents that are logged in parts. */
   readonly hasLarge: boolean;
+  /** Whether operators cancel messages, and asks are shielded or cancel their receivers. */
+  readonly hasCancels: boolean;
   /** True if an operator reverts and forks actors. */
   readonly hasReverts: boolean;
   readonly appendMs: number;
@@ -148,6 +150,7 @@ export function drawSwarm(seed: number): Swarm {
     hasQuotas: [5, 8].includes(Math.floor(seed / 5) % 20),
     hasEnds: seed % 7 === 3,
     hasLarge,
+    hasCancels: seed % 13 === 5,
     hasReverts: (seed + 6) % 100 < 10,
     hasDeletions: Math.floor(seed / 100) % 10 === 9,
     appendMs: pick(random, [0.2, 1, 5, 30]),

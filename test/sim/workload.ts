@@ -11,6 +11,7 @@ import {
   WORK,
   addressOf,
 } from "./agents.ts";
+import { CANCEL_HEADER, SHIELD_HEADER } from "../../src/actors/message/envelope-codes.ts";
 import { WHOLE_REQUEST_BYTES_MAX } from "../../src/actors/message/logged-requests.ts";
 import { SERVERS, SPEAKER } from "./outside.ts";
 import type { Deed, Op, Plan } from "./plan.ts";
@@ -21,6 +22,7 @@ const DEPTH_MAX = 3;
 const FLOOD = 12;
 const WALK_STEPS = 40;
 const DEEDS: readonly Deed[] = ["trap", "fail", "fuel", "big", "flaky", "flaky"];
+const ASK_HEADERS = [undefined, undefined, CANCEL_HEADER, SHIELD_HEADER];
 
 export class Workload {
   private readonly swarm: Swarm;
@@ -134,7 +136,8 @@ export class Workload {
     const to = random.chance(0.1) ? self : this.receiver();
     const plan: Plan = { ops: this.asked(self, to, depth), ...this.bulk() };
     const ms = pick(random, [20, 300, 2000]);
-    return { op: "ask", to, ms, plan, then: this.ops(self, depth + 1) };
+    const header = this.swarm.hasCancels ? pick(random, ASK_HEADERS) : undefined;
+    return { op: "ask", to, ms, header, plan, then: this.ops(self, depth + 1) };
   }
 
   private asked(self: string, to: string, depth: number): Op[] {

@@ -221,6 +221,7 @@ export class World {
       if (!(await this.step())) return;
     }
     this.checks.end(this.processors(), this.clients, this.sends);
+    this.checks.checkCancelled(this.operator.withdrawn);
     for (const processor of this.processors()) {
       await checkKeptHistory(processor, {
         ...{ log: this.log, coverage: this.coverage },

@@ -24,11 +24,11 @@ const TYPESCRIPT = `
 import { call } from "model";
 const notes = [];
 export async function onMessage({ text, headers }, ctx) {
-  const [verb, name, argument] = text.split(" ");
+  const [verb, name, argument, key, ...keys] = text.split(" ");
   const at = (key) => "default/" + ctx.agent + "/" + key;
   const url = (path) => ctx.config("server") + "/" + path + "/" + name;
   const note = (text) => ctx.ask(at(name), "note - " + text);
-  const below = (level, options) => ctx.ask(at(name + level), "chain " + name + " " + level, { timeoutMs: 1e9, ...options });
+  const below = (level, options) => ctx.ask(at(key ?? name + level), ["chain", name, level, ...keys].join(" "), { timeoutMs: 1e9, ...options });
   if (verb === "note") return void notes.push(argument + Object.keys(headers));
   if (verb === "notes") return notes;
   if (verb === "fail") throw new Error("broken at " + Date.now());

@@ -72,6 +72,9 @@ test("nodes of two versions take partitions over from each other, and callers no
   // Nodes of the previous version could not read its parts.
   await deployPasser("mixed");
   expect((await refusal(wireOf("a").ask(large))).detail?.code).toBe("MESSAGE_TOO_LARGE");
+  const cancel = (wire = wireOf("a")) =>
+    wire.call(wire.messages.cancelMessage.bind(wire.messages), { ...large, id: "absent" });
+  await expect(cancel()).rejects.toThrow(/Cancelling a message/);
   // Nodes of the previous version must continue with all that the new node has written. This also undoes the upgrade.
   await replace("b", "SIGTERM", LAUNCHER);
   await replace("a", "SIGKILL", previous);
@@ -85,6 +88,7 @@ test("nodes of two versions take partitions over from each other, and callers no
   expect(await clusterVersion()).toBe(PREVIOUS_CLUSTER_VERSION);
   await replace("c", "SIGTERM", LAUNCHER);
   await expect.poll(clusterVersion).toBe(CLUSTER_VERSION);
+  await cancel();
   await deployPasser("upgraded");
   await wireOf("a").ask(large);
   // The partitions of this node continue from the new formats.

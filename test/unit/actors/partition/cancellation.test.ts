@@ -1,0 +1,109 @@
+/** Cancellations that meet mailbox pages, large messages, old cluster versions and restarts. */
+import { expect, test } from "vitest";
+import { encodeCancellationRequest } from "../../../../src/actors/message/cancellation.ts";
+import { CLUSTER_VERSION } from "../../../../src/base/cluster-version.ts";
+import { MIB } from "../../../support/large-contents.ts";
+import { lettersIn, ShardDriver } from "../../../support/shard-driver.ts";
+import { fixtureModule } from "../../../support/wire.ts";
+import {
+  at,
+  checkpointNow,
+  damage,
+  DAY_MS,
+  expectSameAsLog,
+  handledBy,
+  numbers,
+  pass,
+  sleep,
+  sleepyShard,
+} from "./sleep/support.ts";
+
+const ANNA = at("anna");
+const ECHO = { name: "echo", wasm: fixtureModule("echo") };
+const CANCELLED = { code: "MESSAGE_CANCELLED" };
+const textOf = (i: number) => `put last <${i}>${"x".repeat(1000)}`;
+
+function cancel(driver: ShardDriver, id: string, receiver = ANNA): unknown {
+  const own = { sender: "client", isOwn: true };
+  return driver.query({ kind: "cancel", partition: 0, receiver, id, ...own });
+}
+
+/** Returns a shard in which an open handler holds up 2,000 messages for a day. Most are in pages. */
+function withBacklog(): ShardDriver {
+  const driver = sleepyShard(undefined, { awakeActorBytesMax: 2 ** 30 });
+  driver.ask(ANNA, `wait 1 ${DAY_MS}`);
+  for (const i of numbers(2000)) driver.submit(ANNA, textOf(i), { id: `n${i}` });
+  driver.settle();
+  checkpointNow(driver);
+  expect(driver.state.actorByAddress(ANNA)!.inbox.pages).not.toEqual([]);
+  return driver;
+}
+
+test.for([
+  { which: "some in pages", cancelled: [1999, 0, 1000] },
+  { which: "the whole front", cancelled: numbers(300) },
+])("removes $which of a long mailbox, and keeps the rest in order", ({ cancelled }) => {
+  const driver = withBacklog();
+  for (const i of cancelled) expect(cancel(driver, `n${i}`)).toBe("removed");
+  checkpointNow(driver);
+  expectSameAsLog(driver);
+  driver.restart();
+  pass(driver, DAY_MS);
+  const rest = numbers(2000).filter((i) => !cancelled.includes(i));
+  expect(handledBy(driver, ANNA).slice(2)).toEqual(rest.map(textOf));
+  expect(driver.state.counters.pending).toBe(0);
+});
+
+test("a message in a page that can't be read is not reported as finished", () => {
+  const driver = withBacklog();
+  damage(driver, (blob) => blob.includes("<1000>"));
+  expect(cancel(driver, "n1000")).toMatchObject({ code: "ACTOR_UNREADABLE" });
+});
+
+test("wakes a sleeping actor for its waiting message", () => {
+  const driver = sleepyShard();
+  driver.ask(ANNA, `wait 1 ${DAY_MS}`);
+  const ask = driver.submit(ANNA, "put last 1", { id: "waits", wantsReply: true });
+  driver.settle();
+  sleep(driver);
+  expect(cancel(driver, "waits")).toBe("removed");
+  expect(driver.resultOf(ask)).toMatchObject(CANCELLED);
+  expectSameAsLog(driver);
+});
+
+test.for([1, 2, 3, 5, 8])("a large message that is cancelled after %i steps never runs", (steps) => {
+  const driver = new ShardDriver([ECHO], 1);
+  driver.handle({ kind: "cluster-version", version: CLUSTER_VERSION });
+  driver.settle();
+  const echo = "default/echo/a";
+  const ask = driver.submit(echo, "x".repeat(8 * MIB), { id: "large", wantsReply: true });
+  for (let i = 0; i < steps; i++) driver.step();
+  expect(cancel(driver, "large", echo)).toBe("not-found");
+  expect(driver.resultOf(ask)).toMatchObject(CANCELLED);
+  driver.restart();
+  expect([handledBy(driver, echo), driver.state.contents.incoming.size]).toEqual([[], 0]);
+});
+
+test("a relayed request waits until the partition has logged its cluster version", () => {
+  const driver = new ShardDriver([ECHO], 2, { frameBytesMax: 65_536, effectsBytesMax: 49_152 });
+  const [receiver, sender] = [driver.addressIn(0, "echo"), driver.addressIn(1, "echo")];
+  // The second message waits for the next frame, and the version's entry waits behind it.
+  for (let i = 0; i < 2; i++) driver.submit(receiver, "x".repeat(40_000));
+  driver.relayEnvelope(1, 1, encodeCancellationRequest({ id: "request", sender, receiver }, 1));
+  driver.settle();
+  const log = Buffer.concat(driver.log.get(0)!).toString("latin1");
+  expect(log.match(/cluster-version|requestdefault/g)).toEqual([
+    "cluster-version",
+    "requestdefault",
+  ]);
+  expect([lettersIn(driver), driver.state.counters.pending]).toEqual([[], 0]);
+});
+
+test("a compiled agent gets the notice as a failure, and then its next message", () => {
+  const driver = sleepyShard();
+  driver.ask(ANNA, `wait 1 ${DAY_MS}`, "running");
+  driver.submit(ANNA, "put last 1");
+  expect(cancel(driver, "running")).toBe("stopping");
+  expect(handledBy(driver, ANNA).slice(1)).toEqual(["the message was cancelled", "put last 1"]);
+  expectSameAsLog(driver);
+});
