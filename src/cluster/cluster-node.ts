@@ -362,7 +362,7 @@ export class ClusterNode implements Cluster {
     this.#living = living;
     for (const id of before.difference(living)) {
       this.#options.log.warn({ node: id }, "lost a node");
-      this.#transport.failRequests(id);
+      this.#transport.lose(id);
       this.#options.nodeLost?.();
     }
     for (const id of living.difference(before)) {

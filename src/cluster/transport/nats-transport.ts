@@ -10,7 +10,6 @@ import type { Subscription } from "@nats-io/transport-node";
 import type { AskResult, SendInput } from "../../actors/contract/index.ts";
 import { checkClusterVersion, supports } from "../../base/cluster-version.ts";
 import { InFlight } from "../../base/collections/in-flight.ts";
-import { SMALL_MESSAGE_BYTES_MAX } from "../../base/config/limit-bounds.ts";
 import { CaxtonError, decodeError, encodeError, ensureError, hasCode } from "../../base/errors.ts";
 import { nodeSubjectsOf, type NodeSubjects } from "../../base/nats/subjects.ts";
 import type { SeededRandom } from "../../base/random.ts";
@@ -46,12 +45,16 @@ const WARNING_MS = 10_000;
 const AWAITED_MS = 2000;
 /** Longer than a living node can be silent. */
 const RECEIPT_MS = 5000;
+/**
+ * Share of `limits.memoryBytesMax` that may wait for one node. Beyond it, messages without an answer are dropped, as NATS may drop them.
+ * Calls are kept, because their callers wait for them and so slow down.
+ */
+const WAITING_SHARE = 1 / 8;
 
 interface Pending {
   readonly to: string;
   readonly sentAtMs: number;
-  /** True for a large message and for a receipt. The size of an answer is not known in advance, so it does not count. */
-  readonly isCostly: boolean;
+  readonly kind: NodeRequestKind;
   readonly resolve: (answer: unknown) => void;
   readonly reject: (error: CaxtonError) => void;
 }
@@ -73,11 +76,7 @@ export class NatsTransport implements Transport {
   private readonly joiner = new PartJoiner();
   private readonly pacer = new Pacer({
     publish: (to, part) => this.publishPart(to, part),
-    receipt: (to) =>
-      this.request(to, "receipt", undefined, RECEIPT_MS).then(
-        () => true,
-        (error: unknown) => !hasCode(error, "PARTITION_UNAVAILABLE"),
-      ),
+    receipt: (to) => this.request(to, "receipt", undefined, RECEIPT_MS).catch(() => undefined),
   });
   private readonly warnings = new Throttle(WARNING_MS);
   /** Ids begin at random. An answer to a request of an earlier process of this node must not answer another request. */
@@ -85,6 +84,8 @@ export class NatsTransport implements Transport {
   private readonly reminders = new Throttle(AWAITED_MS);
   /** Senders and ids of the requests that this node works on. */
   private readonly working = new Set<string>();
+  /** Time at which a node last got another bridge. */
+  private bridgedAtMs = -Infinity;
   private isClosed = false;
 
   constructor(options: TransportOptions, random: SeededRandom, handler: TransportHandler) {
@@ -123,16 +124,24 @@ export class NatsTransport implements Transport {
 
   private awaited(): Map<string, number[]> | undefined {
     const nowMs = this.options.clock.monotonicMs();
-    if (!this.reminders.isDue(nowMs)) return undefined;
+    const isBridgeNew = nowMs - this.bridgedAtMs < AWAITED_MS;
+    if (!isBridgeNew && !this.reminders.isDue(nowMs)) return undefined;
+    const sentByMs = isBridgeNew ? this.bridgedAtMs : nowMs - AWAITED_MS;
     const awaited = new Map<string, number[]>();
     for (const [id, { to, sentAtMs }] of this.pending.entries()) {
-      if (nowMs - sentAtMs < AWAITED_MS) break;
+      if (sentAtMs > sentByMs) break;
       // The report would overtake the request.
-      if (this.pacer.hasWaiting(this.links.bridges.get(to) ?? to)) continue;
+      if (this.pacer.waitingBytes(this.links.bridges.get(to) ?? to) > 0) continue;
+      if (this.bypassesBacklog(to)) continue;
       if (!awaited.has(to)) awaited.set(to, []);
       awaited.get(to)!.push(id);
     }
     return awaited.size > 0 ? awaited : undefined;
+  }
+
+  /** Whether a new message to the node takes a bridge, while earlier ones still wait for the direct link. */
+  private bypassesBacklog(to: string): boolean {
+    return this.links.bridges.has(to) && this.pacer.waitingBytes(to) > 0;
   }
 
   request<K extends NodeRequestKind>(
@@ -144,18 +153,18 @@ export class NatsTransport implements Transport {
     const { promise, ...ends } = Promise.withResolvers<NodeRequests[K]["answer"]>();
     const bytes =
       (request as Partial<Addressed<SendInput>> | undefined)?.input?.content.length ?? 0;
-    const isCostly = bytes > SMALL_MESSAGE_BYTES_MAX || kind === "receipt";
-    const id = this.pending.add({
-      to,
-      sentAtMs: this.options.clock.monotonicMs(),
-      isCostly,
-      ...ends,
-    });
+    const id = this.pending.add({ to, sentAtMs: this.options.clock.monotonicMs(), kind, ...ends });
     const timeOut = (): void => this.pending.take(id)?.reject(unanswered(to));
     const cancelTimeout = this.options.scheduler.after(timeoutMs, timeOut);
     promise.then(cancelTimeout, cancelTimeout);
     this.sendCall(to, kind, { type: "request", id, kind, request }, bytes);
     return promise;
+  }
+
+  /** Called when a node counts as dead. */
+  lose(node: string): void {
+    this.pacer.drop(node);
+    this.failRequests(node);
   }
 
   /** Fails the requests to a node, or to all nodes. */
@@ -168,12 +177,15 @@ export class NatsTransport implements Transport {
   }
 
   /**
-   * Called several times a second. Fails the requests that may have been sent over a cut link. Costly ones fail only once a report shows
-   * that they are lost, because a busy node looks like a cut link, and repeating them would keep it busy.
+   * Called several times a second. After a new bridge, the next reports name all earlier requests, so that those fail which a cut link has
+   * lost. Failing all would repeat large messages and replies to a node that is only busy, which looks like a cut link.
    */
   chooseBridges(nowMs: number): void {
-    for (const node of this.links.update(nowMs))
-      this.fail(({ to, isCostly }) => to === node && !isCostly);
+    for (const node of this.links.update(nowMs)) {
+      this.bridgedAtMs = nowMs;
+      // Reports name no request while the pacer waits for these.
+      this.fail(({ to, kind }) => to === node && kind === "receipt");
+    }
   }
 
   close(): void {
@@ -210,8 +222,11 @@ export class NatsTransport implements Transport {
 
   private publish(to: string, bytes: Uint8Array, content: Content): void {
     const parts = split(bytes, this.random.nextUint32(), maxPayloadOf(this.options.connection));
-    if (to !== EVERYONE && !isUrgent(content)) this.pacer.add(to, parts);
-    else for (const part of parts) this.publishPart(to, part);
+    const waitingBytesMax = this.options.config.limits.memoryBytesMax * WAITING_SHARE;
+    if (to === EVERYONE || isUrgent(content)) for (const part of parts) this.publishPart(to, part);
+    else if (content.type !== "message" || this.pacer.waitingBytes(to) < waitingBytesMax) {
+      this.pacer.add(to, parts);
+    }
   }
 
   private publishPart(to: string, part: Uint8Array): void {
@@ -252,7 +267,9 @@ export class NatsTransport implements Transport {
       const nowMs = this.options.clock.monotonicMs();
       this.links.reported(from, message.report.hears, relayTo === undefined, nowMs);
     }
-    for (const id of envelope.awaited?.get(this.self) ?? []) {
+    // A failure must not overtake the answer.
+    const awaited = this.bypassesBacklog(from) ? undefined : envelope.awaited;
+    for (const id of awaited?.get(this.self) ?? []) {
       if (!this.working.has(`${from} ${id}`)) this.send(from, failureOf(id, unanswered(this.self)));
     }
     this.handler.received(from, message);

@@ -2,17 +2,16 @@
  * Flow control for the traffic to each node. NATS has none: it closes a connection that is 64 MB behind, and reports would wait behind
  * large messages until their sender counts as dead.
  *
- * A receipt is requested after each window of NATS messages. Further ones wait here, in order, while too many receipts are missing. Nothing is
- * dropped here: if a node does not answer or can't keep up, all that waits is left to NATS, whose failures the transport notices.
+ * A receipt is requested after each window of NATS messages. Further ones wait here, in order, while too many receipts are missing. A failed
+ * receipt lets one more window pass, as an answered one does: the receipt may be lost, but its node may also be too busy for more.
  */
 const WINDOW_BYTES = 2 * 1024 * 1024;
 const WINDOWS_MAX = 2;
-const WAITING_BYTES_MAX = 512 * 1024 * 1024;
 
 export interface PacerPorts {
   publish(to: string, part: Uint8Array): void;
-  /** Resolves with true when the node has read all that was published to it, and with false if it is unreachable. */
-  receipt(to: string): Promise<boolean>;
+  /** Resolves when the node has read all that was published to it, or when the request for that has failed. */
+  receipt(to: string): Promise<unknown>;
 }
 
 interface Lane {
@@ -43,16 +42,24 @@ export class Pacer {
       lane.waiting.push(part);
       lane.waitingBytes += part.length;
     }
-    if (lane.waitingBytes > WAITING_BYTES_MAX) this.#flush(to, lane);
-    else this.#publish(to, lane);
+    this.#publish(to, lane);
   }
 
-  hasWaiting(to: string): boolean {
-    return (this.#lanes.get(to)?.waiting.length ?? 0) > 0;
+  waitingBytes(to: string): number {
+    return this.#lanes.get(to)?.waitingBytes ?? 0;
+  }
+
+  /** Drops all that waits for a dead node. Later messages get a new lane, which the missing receipts don't affect. */
+  drop(to: string): void {
+    this.#lanes.get(to)?.waiting.splice(0);
+    this.#lanes.delete(to);
   }
 
   close(): void {
-    for (const [to, lane] of this.#lanes) this.#flush(to, lane);
+    for (const [to, { waiting }] of this.#lanes) {
+      for (const part of waiting) this.#ports.publish(to, part);
+      this.drop(to);
+    }
   }
 
   #publish(to: string, lane: Lane): void {
@@ -68,15 +75,8 @@ export class Pacer {
   async #endWindow(to: string, lane: Lane): Promise<void> {
     lane.bytes = 0;
     lane.missingReceipts++;
-    const isRead = await this.#ports.receipt(to);
+    await this.#ports.receipt(to);
     lane.missingReceipts--;
-    if (isRead) this.#publish(to, lane);
-    else if (this.#lanes.get(to) === lane) this.#flush(to, lane);
-  }
-
-  /** Later messages get a new lane, which the missing receipts don't affect. */
-  #flush(to: string, lane: Lane): void {
-    this.#lanes.delete(to);
-    for (const part of lane.waiting.splice(0)) this.#ports.publish(to, part);
+    this.#publish(to, lane);
   }
 }

@@ -12,10 +12,37 @@ import { Wires } from "../../support/wires.ts";
 let silenced = "";
 let nowMs = 0;
 let carried = 0;
-const wires = new Wires<string>((from, _to, arrive) => {
+/** The messages that wait on slow links, by the names of both ends. */
+const delayed = new Map<string, (() => void)[]>();
+const wires = new Wires<string>((from, to, arrive) => {
   carried++;
-  if (from !== silenced) arrive();
+  const link = delayed.get(`${from} ${to}`);
+  if (link !== undefined) link.push(arrive);
+  else if (from !== silenced) arrive();
 });
+
+const MIB = 1024 * 1024;
+const DAY_MS = 86_400_000;
+const settled = (): Promise<unknown> => new Promise(setImmediate);
+
+/** Delays the messages of a link. `resume` delivers them, and ends the delay. */
+function delay(from: string, to: string): { waiting: unknown[]; resume: () => void } {
+  const waiting: (() => void)[] = [];
+  delayed.set(`${from} ${to}`, waiting);
+  const resume = (): void => {
+    while (waiting.length > 0) waiting.shift()!();
+    delayed.delete(`${from} ${to}`);
+  };
+  return { waiting, resume };
+}
+
+function ask(from: NatsTransport, to: string, bytes: number): Promise<unknown> {
+  const request = { input: { content: Buffer.alloc(bytes) } };
+  return from.request(to, "ask", request as never, DAY_MS).then(
+    () => "answered",
+    () => "failed",
+  );
+}
 
 function nodeOf(
   self: string,
@@ -24,7 +51,7 @@ function nodeOf(
   version = 1,
   received: TransportHandler["received"] = () => undefined,
 ): NatsTransport {
-  const config = loadConfig({ sets: [`node.id=${self}`] });
+  const config = loadConfig({ sets: [`node.id=${self}`, `limits.memoryBytesMax=${256 * MIB}`] });
   const time = { clock: { ...systemClock, monotonicMs: () => nowMs }, scheduler: systemScheduler };
   const options = {
     config,
@@ -149,3 +176,81 @@ test.for(["answers", "does not know", "never gets"])(
     expect(got).toEqual(["report", ...large, "send", "send"]);
   },
 );
+
+test("a failed receipt lets only one more window pass to a busy node, and nothing is lost", async () => {
+  nodeOf("busy", 1, () => Promise.resolve({}));
+  const sender = nodeOf("patient", 2);
+  const link = delay("patient", "busy");
+  void ask(sender, "busy", 40 * MIB);
+  const firstWindows = link.waiting.length;
+  sender.failRequests("busy");
+  const later = ask(sender, "busy", 1);
+  await settled();
+  expect(link.waiting.length).toBe(2 * firstWindows);
+  link.resume();
+  expect(await later).toBe("answered");
+});
+
+test("a backlog beyond its share of the memory drops messages without an answer, but no calls", async () => {
+  const got: string[] = [];
+  const note = (kind: string): Promise<unknown> => Promise.resolve(got.push(kind));
+  nodeOf("behind", 1, note as never, 1, (_, { kind }) => void note(kind));
+  const sender = nodeOf("ahead", 2);
+  const link = delay("ahead", "behind");
+  for (const node of ["kept", "dropped"]) {
+    void ask(sender, "behind", 25 * MIB);
+    sender.post("behind", { kind: "forget", node });
+  }
+  const last = ask(sender, "behind", 1);
+  link.resume();
+  await last;
+  expect(got.filter((kind) => kind !== "receipt")).toEqual(["ask", "forget", "ask", "ask"]);
+});
+
+test("drops the backlog of a dead node, and publishes it when closing", async () => {
+  nodeOf("silent", 1);
+  const sender = nodeOf("survivor", 2);
+  const { waiting } = delay("survivor", "silent");
+  const lost = ask(sender, "silent", 20 * MIB);
+  waiting.length = 0;
+  sender.lose("silent");
+  expect(await lost).toBe("failed");
+  await settled();
+  expect(waiting).toEqual([]);
+  void ask(sender, "silent", 20 * MIB);
+  sender.close();
+  expect(waiting.length).toBeGreaterThan(20);
+});
+
+test("after a new bridge, a lost ask fails with the next report, and a small ask keeps its large reply", async () => {
+  const reply = Promise.withResolvers();
+  const nodes = {
+    near: nodeOf("near", 1, () => Promise.resolve()),
+    far: nodeOf("far", 2, ((kind: string) =>
+      kind === "ask" ? reply.promise : undefined) as never),
+  };
+  const { near } = nodes;
+  const bridge = nodeOf("bridge", 3);
+  const bypass = (): void => {
+    for (const [id, node] of Object.entries(nodes)) {
+      const report = { id: "bridge", open: [], hears: ["near", "far"] };
+      bridge.post(id, { kind: "report", report: report as never });
+      node.chooseBridges(nowMs);
+    }
+  };
+  const report = (): void =>
+    near.post("far", { kind: "report", report: { id: "near", open: [], hears: [] } as never });
+  const large = ask(near, "far", 1);
+  silenced = "near";
+  const lost = ask(near, "far", 1);
+  silenced = "";
+  const link = delay("far", "near");
+  reply.resolve({ reply: { content: Buffer.alloc(20 * MIB) } });
+  await settled();
+  bypass();
+  report();
+  link.resume();
+  expect(await large).toBe("answered");
+  report();
+  expect(await lost).toBe("failed");
+});
