@@ -230,6 +230,12 @@ export const fanOut = {
   before,
 } as const;
 
+export const largeContents = {
+  small: { type: "number", default: 3, describe: "MiB of the smaller content" },
+  large: { type: "number", default: 30, describe: "MiB of the larger content" },
+  rounds: { type: "number", default: 20, describe: "round trips of each size" },
+} as const;
+
 export const sizing = {
   kinds: { array: true, choices: SIZING_KINDS, default: SIZING_KINDS, describe: "agents" },
   scale: { type: "number", default: 1, describe: "factor for the numbers of actors" },

@@ -20,6 +20,7 @@ import { handover } from "./scenarios/handover.ts";
 import { history } from "./scenarios/history.ts";
 import { historyCost } from "./scenarios/history-cost.ts";
 import { invoke } from "./scenarios/invoke.ts";
+import { largeContents } from "./scenarios/large-contents.ts";
 import { limits } from "./scenarios/limits.ts";
 import { native } from "./scenarios/native.ts";
 import { neighbours } from "./scenarios/neighbours.ts";
@@ -124,6 +125,13 @@ const SCENARIOS = [
     "asks beside an agent that uses all it may",
     flags.neighbours,
     neighbours,
+    "shared",
+  ),
+  scenario(
+    "large-contents",
+    "contents of two sizes, and asks beside them",
+    flags.largeContents,
+    largeContents,
     "shared",
   ),
   scenario("access", "asks with logins, roles and the audit log", flags.access, access),

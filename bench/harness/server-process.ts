@@ -1,6 +1,6 @@
 /** Runs a Caxton server in its own process, on the server's cores, with the default configuration. */
 import { type ChildProcess, spawn } from "node:child_process";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { endsWithUs } from "./at-exit.ts";
@@ -78,6 +78,19 @@ export class ServerProcess {
     if (process.platform !== "linux") return NaN;
     const status = readFileSync(`/proc/${this.pid}/status`, "latin1");
     return Number(/^RssFile:\s+(\d+) kB/m.exec(status)![1]) / 1024 + ownMemoryMbOf(this.pid);
+  }
+
+  /** Returns the highest resident size since `resetPeakMb`. Returns NaN on systems other than Linux. */
+  peakMb(): number {
+    if (process.platform !== "linux") return NaN;
+    const status = readFileSync(`/proc/${this.pid}/status`, "latin1");
+    return Number(/^VmHWM:\s+(\d+) kB/m.exec(status)![1]) / 1024;
+  }
+
+  /** Lowers the peak to the present resident size, and returns it. */
+  resetPeakMb(): number {
+    if (process.platform === "linux") writeFileSync(`/proc/${this.pid}/clear_refs`, "5");
+    return this.peakMb();
   }
 
   /** Returns the number of bytes that the process has written to the disk. Returns NaN on systems other than Linux. */

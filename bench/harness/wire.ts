@@ -30,6 +30,7 @@ export type AgentSource = NonNullable<DeployAgentRequest["source"]>;
 type Callback<A> = (error: ServiceError | null, answer: A) => void;
 
 const PAGE_ACTORS_MAX = 1000;
+const ANY_SIZE = { "grpc.max_receive_message_length": -1 };
 
 export class Wire {
   readonly #actors: ActorServiceClient;
@@ -39,7 +40,7 @@ export class Wire {
   readonly #node: NodeServiceClient;
 
   constructor(endpoint: string) {
-    const channel = [endpoint, credentials.createInsecure()] as const;
+    const channel = [endpoint, credentials.createInsecure(), ANY_SIZE] as const;
     this.#actors = new ActorServiceClient(...channel);
     this.#agents = new AgentServiceClient(...channel);
     this.#cluster = new ClusterServiceClient(...channel);

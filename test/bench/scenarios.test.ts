@@ -159,6 +159,13 @@ test("asks at once are measured beside asks in groups", async () => {
   expectFigures(report, ["grouped_cpu_ms", "at_once_cpu_ms"]);
 });
 
+test("large contents come back whole, and a neighbour is measured beside them", async () => {
+  const sizes = ["--small", "1", "--large", "2", "--rounds", "2"];
+  const report = await bench("large-contents", ...sizes, "--seconds", "1");
+  expectFigures(report, ["small_mean_ms", "large_peak_mb", "large_beside_p99_ms"]);
+  expect(report.ratios["neighbour_p99_beside_large"]).toBeGreaterThan(0);
+});
+
 test("an agent with a model's SDK is measured in time, fuel and bytes", async () => {
   const report = await bench("sizing", "--kinds", "model", "--scale", "0.1");
   const perMessage = ["cpu_us", "fuel", "log_bytes"].map((name) => `model_${name}_per_message`);
