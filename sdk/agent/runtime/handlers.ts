@@ -100,6 +100,9 @@ interface Timer {
   reject?(error: AskError): void;
 }
 
+/** Takes the place of the turn's own handler when that has ended. */
+const NO_HANDLER = newHandler(undefined, ENDED);
+
 const open = new Map<number, Handler>();
 const asks = new Map<number, Ask>();
 const timers = new Map<number, Timer>();
@@ -492,6 +495,9 @@ export function finish(): number {
     replyWith(own, outcome.value);
     own.outcome = ENDED;
     open.delete(own.number);
+    // The message may be large, and would stay in the memory and its snapshots until the next turn.
+    if (acting === own) acting = NO_HANDLER;
+    own = chain.owner = NO_HANDLER;
   }
   reportRejections();
   return DONE;
