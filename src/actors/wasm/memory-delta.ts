@@ -41,6 +41,7 @@ const WORD_BYTES = 4;
  * separate copy.
  */
 const GAP_BYTES_MAX = 32;
+const GAP_WORDS = GAP_BYTES_MAX / WORD_BYTES;
 /** Most ranges are a few words. Up to this size, a loop copies them faster than a call. */
 const SHORT_BYTES_MAX = 256;
 
@@ -100,7 +101,11 @@ function changedRanges(base: Buffer, memory: Buffer, pages: readonly number[]): 
         add(from, to);
         from = at;
       }
-      to = at + WORD_BYTES;
+      // Skips words that would be merged into the range anyway. Large contents change nearly all words.
+      while (i + GAP_WORDS < end && words[i + GAP_WORDS] !== known[i + GAP_WORDS - shift]) {
+        i += GAP_WORDS;
+      }
+      to = (i + 1) * WORD_BYTES;
     }
   }
   add(from, to);
