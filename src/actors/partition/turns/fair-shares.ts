@@ -285,17 +285,19 @@ export class FairShares {
     return forecast.hasLongTurns ? forecast.isLong(continues) : this.computesLong(account);
   }
 
+  /** Whether a turn of the agent could start on another thread now. */
+  hasThread({ forecast, overruns, namespace }: Account): boolean {
+    const running = forecast.hasLongTurns ? this.long : this.medium;
+    const mayOverrun = overruns < OVERRUNS_MAX.agent && namespace.overruns < OVERRUNS_MAX.namespace;
+    return running === undefined && mayOverrun;
+  }
+
   /**
    * Whether the agent must wait for the end of another long turn, or for the disk because a large part of the unsaved
    * bytes are its own or those of its namespace.
    */
   isWaiting(account: Account): boolean {
-    const running = account.forecast.hasLongTurns ? this.long : this.medium;
-    const isTaken =
-      running !== undefined ||
-      account.overruns >= OVERRUNS_MAX.agent ||
-      account.namespace.overruns >= OVERRUNS_MAX.namespace;
-    if (isTaken && this.computesLong(account)) return true;
+    if (this.computesLong(account) && !this.hasThread(account)) return true;
     const bytesMax = this.writtenBytesMax;
     if (this.unsavedBytes < bytesMax) return false;
     return (this.isMixed ? account.namespace : account).unsavedBytes >= bytesMax * SMALL_PART;

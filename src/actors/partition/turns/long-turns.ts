@@ -16,6 +16,10 @@ import type { EndedLongTurn, LongTurn, SendCounter, TurnBatch } from "./turn-bat
 import type { TurnHost } from "./turn-host.ts";
 import type { AgentFlags } from "../state/flags/agent-flags.ts";
 
+/** A turn with a message of this size takes some milliseconds. */
+const MOVED_BYTES_MIN = 1024 * 1024;
+const GUEST_COPIES = 3;
+
 /** An actor's state when its turn ran. A result that is applied later is valid only if this state has not changed. */
 export interface ActorBefore extends Pick<LongTurn, "actor" | "message" | "revision"> {
   /** The actor's phase until then. */
@@ -45,7 +49,10 @@ export class LongTurns {
     const { state, clock, ports } = this.host;
     const { shares, executor, random } = ports;
     const account = shares.accountOf(actor.agent.name);
-    if (!shares.movesTurn(account, actor.handlers.has(message.rootSeq))) return false;
+    const isMoved =
+      shares.movesTurn(account, actor.handlers.has(message.rootSeq)) ||
+      (isWorthMoving(actor, message) && shares.hasThread(account));
+    if (!isMoved) return false;
     const { revision } = actor;
     const turn: LongTurn = {
       actor,
@@ -102,6 +109,11 @@ export class LongTurns {
     this.ended.delete(actor);
     actor.phase = READY;
   }
+}
+
+/** Whether the message alone makes its turn slow: the guest copies it several times, which costs more than moving the actor. */
+function isWorthMoving({ live }: Actor, { length }: PendingMessage): boolean {
+  return length >= MOVED_BYTES_MIN && length * GUEST_COPIES >= (live?.copiedBytes ?? 0);
 }
 
 export function actorBefore(actor: Actor, message: PendingMessage): ActorBefore {

@@ -2,10 +2,12 @@
  * The worker's side of the thread that runs long turns (see ../../partition/turns/long-turns.ts). The thread starts with
  * the first such turn. If it crashes, its turn ends as a failure of the host, and the next turn starts another thread.
  */
+import { setImmediate } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
 import { entryFile } from "../../../base/assets.ts";
 import { asBuffer } from "../../../base/bytes.ts";
 import { templateKeyOf } from "../../agent/agent-revision.ts";
+import { GradualContent } from "../../partition/checkpoint/gradual-writer.ts";
 import type { LongTurn } from "../../partition/turns/turn-batch.ts";
 import type { TravellingMemory } from "../instance.ts";
 import type { LiveInstanceBounds } from "../live-instances.ts";
@@ -15,6 +17,8 @@ import { type LongTurnOutcome, type LongTurnRequest, jobOf, withoutResult } from
 
 /** Number of modules that a thread caches, so that a module need not be sent again when the turns of several agents alternate. */
 const MODULES_MAX = 8;
+/** Bytes of a message that are copied at once. This takes about half a millisecond. */
+const COPIED_BYTES = 1024 * 1024;
 
 export interface LongTurnThreadStart {
   readonly askChainMax: number;
@@ -58,9 +62,27 @@ export class LongTurnThread {
     // The worker maps stack traces to the author's files, so the thread needs no source map.
     const sent = known < 0 ? { ...module, sourceMap: undefined } : undefined;
     const request: LongTurnRequest = { job: jobOf(turn), memory, moduleSlot, module: sent };
-    thread.postMessage(request);
+    if (request.job.message.bytes.length <= COPIED_BYTES) thread.postMessage(request);
+    else void this.#postGradually(thread, request);
     this.#modules[moduleSlot] = key;
     this.#ended = ended;
+  }
+
+  /** Copies the message in steps and transfers the copy, because `postMessage` would copy it at once while other actors wait. */
+  async #postGradually(thread: Worker, { job, ...request }: LongTurnRequest): Promise<void> {
+    // The turn must not end before `run` has returned.
+    await setImmediate();
+    try {
+      const content = new GradualContent([job.message.bytes]);
+      let bytes: Buffer<ArrayBuffer> | undefined;
+      while ((bytes = content.copy(COPIED_BYTES)) === undefined) await setImmediate();
+      const message = { ...job.message, bytes };
+      thread.postMessage({ ...request, job: { ...job, message } }, [bytes.buffer]);
+    } catch (error) {
+      if (thread !== this.#thread) return;
+      this.#modules[request.moduleSlot] = "";
+      this.#end(withoutResult(error));
+    }
   }
 
   #startThread(): Worker {
