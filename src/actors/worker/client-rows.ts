@@ -27,7 +27,9 @@ const KINDS = ["accepted", "reply", "refused", "failure"] as const;
 export class SubmissionRows {
   readonly #rows: number[] = [];
   readonly #envelopes = new Packer();
+  #last: Uint8Array | undefined;
 
+  /** The caller must not use the envelope afterwards, because its buffer may be transferred. */
   add(partition: number, submission: ClientSubmission): void {
     const { requestId, envelope, ticket } = submission;
     const flags =
@@ -40,10 +42,15 @@ export class SubmissionRows {
     this.#rows.push(partition, requestId, flags, envelope.length);
     this.#rows.push(ticket?.router ?? 0, ticket?.n ?? 0, ticket?.floor ?? 0);
     this.#envelopes.add(envelope, 0, envelope.length);
+    this.#last = envelope;
   }
 
   finish(): SubmitMessages {
-    return { kind: "submit", rows: this.#rows, bytes: this.#envelopes.finish() };
+    // Copying a large envelope would block this thread. Small ones share their buffer.
+    const only = this.#rows.length === SUBMISSION_ROW ? this.#last : undefined;
+    const isWhole = only?.buffer instanceof ArrayBuffer && only.length === only.buffer.byteLength;
+    const bytes = isWhole ? new Uint8Array(only.buffer) : this.#envelopes.finish();
+    return { kind: "submit", rows: this.#rows, bytes };
   }
 }
 
