@@ -5,9 +5,11 @@
 import type { ServiceDefinition } from "@grpc/grpc-js";
 import { CaxtonError } from "../../base/errors.ts";
 import type { LiveConfig } from "../../base/config/live-config.ts";
+import { MessageServiceService } from "../../gen/caxton/v1/message.ts";
 import { checkFields, checkRequestBytes } from "../http/request-size.ts";
 import { rememberLast } from "../service/method.ts";
 import { refusal } from "../service/validate.ts";
+import { encodeAskResponse } from "./ask-response.ts";
 
 const encodedBytes = new WeakMap<object, number>();
 
@@ -36,11 +38,12 @@ export function decodedByUs(definition: ServiceDefinition, config: LiveConfig): 
         return refusal({ at: "request", message });
       }
     };
+    const encode = (
+      method === MessageServiceService.ask ? encodeAskResponse : method.responseSerialize
+    ) as (answer: unknown) => Buffer;
     // Encodes each event of a stream once, because most readers of a stream get the same events.
     const responseSerialize =
-      method.responseStream && !method.requestStream
-        ? rememberLast((answer: unknown) => method.responseSerialize(answer))
-        : method.responseSerialize;
+      method.responseStream && !method.requestStream ? rememberLast(encode) : encode;
     return [name, { ...method, requestDeserialize, responseSerialize }];
   });
   return Object.fromEntries(methods) as ServiceDefinition;
