@@ -235,6 +235,18 @@ export class WasmInstance implements LiveMemory, GuestMemory {
     this.setGlobals(globals);
   }
 
+  /** Zeroes the free pages after the template. Snapshots and undo copies omit zeros, and a shared memory needs no space for them. */
+  clearFreePages(): void {
+    const { shared, loaded } = this;
+    for (const [start, to] of this.adapter.freePages?.() ?? []) {
+      const from = Math.max(start, loaded.template?.memoryBytes ?? 0);
+      if (from >= to) continue;
+      if (shared === undefined) this.bytes.fill(0, from, to);
+      else shared.discard(from, to);
+    }
+    this.uncountedPages = Infinity;
+  }
+
   /** Copies the memory and globals from another instance of the same code. If this memory is larger, its extra pages stay unchanged. */
   copyFrom(other: WasmInstance): void {
     const { memoryBytes } = other;

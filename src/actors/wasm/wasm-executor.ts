@@ -347,6 +347,7 @@ export class WasmExecutor implements TurnExecutor {
     if (fuel !== this.lastFuel.amount) this.lastFuel = { amount: fuel, bigint: BigInt(fuel) };
     instance.begin(this.lastFuel.bigint);
     const result = instance.adapter.deliver(message.bytes, message.offset, message.length);
+    if (turn.hasLargeContent) instance.clearFreePages();
     if (result === 0) return false;
     if (result === 1) return true;
     throw new HostTrap("AGENT_FAILED", `the handler returned ${String(result)}`);

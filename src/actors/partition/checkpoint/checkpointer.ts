@@ -12,6 +12,7 @@
  */
 import { supports } from "../../../base/cluster-version.ts";
 import type { SnapshotConfig } from "../../../base/config/config-schema.ts";
+import { FLAG_ASSEMBLED } from "../../message/content-parts.ts";
 import type { Job } from "../sleep/job.ts";
 import type { SleepUpkeep } from "../sleep/sleep-upkeep.ts";
 import type { Actor } from "../state/actor.ts";
@@ -49,9 +50,23 @@ const COPIED_BYTES_MAX = 16 * 1024 * 1024;
 const EARLY_SPACING_MS = 1000;
 const EARLY_LOG_SHARE = 0.25;
 
+/**
+ * Longest wait for the end of handlers that began with a large content. Until then, the actor's memory has the content, and its image
+ * would take long. The checkpoint would have the content too.
+ */
+const LARGE_HANDLERS_MS = 2000;
+
 type Phase =
   | { readonly kind: "idle" }
-  | { readonly kind: "imaging"; readonly actors: readonly Actor[]; next: number; copying: number }
+  | {
+      readonly kind: "imaging";
+      readonly actors: Actor[];
+      next: number;
+      copying: number;
+      /** Actors that return to `actors` when their large handlers have ended, or at `untilMs`. */
+      readonly postponed: Actor[];
+      readonly untilMs: number;
+    }
   /** Waits until all packs up to the number `newestPack` are durable. */
   | { readonly kind: "storing-images"; readonly newestPack: number }
   /** Stores pages of long mailboxes, or the records of the actors that fall asleep. */
@@ -169,10 +184,12 @@ export class Checkpointer {
   }
 
   /**
-   * Time at which the next checkpoint is due. Infinity if nothing has changed, or while a checkpoint is in progress.
+   * Time at which the next checkpoint is due, or the one in progress stops waiting for handlers. Otherwise Infinity.
    */
   get nextStepMs(): number {
-    if (this.phase.kind !== "idle") return Infinity;
+    const { phase } = this;
+    if (phase.kind === "imaging" && phase.postponed.length > 0) return phase.untilMs;
+    if (phase.kind !== "idle") return Infinity;
     if (this.isPressing) return 0;
     const { intervalMs } = this.config;
     const afterMs = this.hasLongReplay ? Math.min(intervalMs, EARLY_SPACING_MS) : intervalMs;
@@ -259,6 +276,7 @@ export class Checkpointer {
   }
 
   private begin(): void {
+    const untilMs = this.ports.nowMs() + (this.isRequested ? 0 : LARGE_HANDLERS_MS);
     this.isRequested = false;
     this.ports.dropExpiredRestorePoints();
     this.turnsBefore = this.state.counters.turns;
@@ -269,7 +287,14 @@ export class Checkpointer {
     const { garbage } = this;
     let copiedBytes = 0;
     const dirty: Actor[] = [];
-    const phase = { kind: "imaging" as const, actors: dirty, next: 0, copying: 0 };
+    const phase = {
+      kind: "imaging" as const,
+      actors: dirty,
+      next: 0,
+      copying: 0,
+      postponed: [],
+      untilMs,
+    };
     this.phase = phase;
     for (const actor of this.state.actors.withSaved()) {
       if (actor.agent.isEphemeral) continue;
@@ -311,13 +336,24 @@ export class Checkpointer {
   }
 
   private takeImages(phase: Extract<Phase, { kind: "imaging" }>): void {
+    const mayWait =
+      this.ports.nowMs() < phase.untilMs &&
+      !this.isRequested &&
+      !this.ports.isLogFull() &&
+      this.frames.sealedBytes - this.bytesBefore < this.config.logBytesMax;
+    const waits = (actor: Actor): boolean => mayWait && hasLargeHandler(actor);
+    for (const actor of phase.postponed.splice(0)) {
+      (waits(actor) ? phase.postponed : phase.actors).push(actor);
+    }
     const share = Math.min(Math.ceil(phase.actors.length / STEPS), IMAGES_PER_STEP_MAX);
     const until = Math.min(phase.actors.length, phase.next + Math.max(share, IMAGES_PER_STEP_MIN));
     let bytes = 0;
     while (phase.next < until && bytes < IMAGE_BYTES_PER_STEP && this.ports.canStore()) {
-      bytes += this.images.take(phase.actors[phase.next++]!);
+      const actor = phase.actors[phase.next++]!;
+      if (waits(actor)) phase.postponed.push(actor);
+      else bytes += this.images.take(actor);
     }
-    if (phase.next < phase.actors.length || phase.copying > 0) return;
+    if (phase.next < phase.actors.length || phase.postponed.length > 0 || phase.copying > 0) return;
     this.images.flush();
     this.phase = { kind: "storing-images", newestPack: this.state.images.newest };
     this.step();
@@ -392,4 +428,8 @@ export class Checkpointer {
     this.phase = IDLE;
     this.ports.trim(report, blobs);
   }
+}
+
+function hasLargeHandler({ handlers }: Actor): boolean {
+  return handlers.values().some(({ flags }) => (flags & FLAG_ASSEMBLED) !== 0);
 }

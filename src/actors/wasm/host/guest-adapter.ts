@@ -42,6 +42,8 @@ export interface GuestAdapter {
   exports?(): readonly string[];
   /** Runs the guest's health check and returns the problem it reports. Called at deployment, before any message. */
   complaint?(): string | undefined;
+  /** Returns ranges of whole pages that the guest's allocator has freed, so that their content does not matter. Called after `deliver`. */
+  freePages?(): Iterable<readonly [from: number, to: number]>;
   /** Returns the program's call stack during a host call or after a trap. Throws UnreadableMemory if the interpreter's memory is damaged. */
   stack?(): StackFrame[];
 }

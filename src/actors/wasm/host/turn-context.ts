@@ -23,7 +23,7 @@ import {
   HANDLER_FAILED,
   HANDLER_REFUSED,
 } from "../../message/effects.ts";
-import { sparedBytes } from "../../message/content-parts.ts";
+import { FLAG_ASSEMBLED, sparedBytes } from "../../message/content-parts.ts";
 import type { EffectRing } from "../../message/effects.ts";
 import { withShortNames } from "../../contract/stack-frame.ts";
 import { LOG_ERROR, LOG_WARN } from "../../contract/watch.ts";
@@ -248,6 +248,16 @@ export class TurnContext {
    */
   get root(): RootMessage {
     return (this.acting ?? this.handler)?.root ?? rootOf(this.message);
+  }
+
+  /** Whether the turn has got or sent a large content, or has run or ended a handler that began with one. A replay gets the same answer. */
+  get hasLargeContent(): boolean {
+    let flags = this.message.flags | (this.handler?.flags ?? 0);
+    if (this.ended.size > 0) {
+      for (const number of this.ended) flags |= this.openHandlers.get(number)!.flags;
+    }
+    const { effectsBytesMax } = this.revision.manifest.limits;
+    return (flags & FLAG_ASSEMBLED) !== 0 || this.ring.cursor - this.ringStart > effectsBytesMax;
   }
 
   /** Number of the handler that the turn belongs to. */

@@ -14,6 +14,7 @@ import type { GuestAdapter } from "../host/guest-adapter.ts";
 import { OwnBudget } from "../host/own-budget.ts";
 import { HostTrap } from "../host/turn-context.ts";
 import type { GuestMemory } from "../host/turn-context.ts";
+import { freePages } from "../heap/free-chunks.ts";
 import { quickJsStack } from "../heap/quickjs-stack.ts";
 import type { StackFrame } from "../../contract/stack-frame.ts";
 import { forgetMarks, markAllUnwritten } from "../heap/write-marks.ts";
@@ -237,6 +238,13 @@ export class QuickJsGuest implements GuestAdapter {
 
   stack(): StackFrame[] {
     return quickJsStack(this.bytes());
+  }
+
+  freePages(): Iterable<[from: number, to: number]> {
+    let notes = 0;
+    // The turn must not pay for this call: its fuel would differ from that in earlier releases.
+    this.ownBudget.run(START_FUEL, () => (notes = this.notes()));
+    return freePages(this.bytes(), notes);
   }
 
   finishTemplate(): void {

@@ -56,6 +56,11 @@ export class SharedPages {
     return systemCalls().ownPages(this.#address, memoryBytes, DELTA_PAGE_BYTES);
   }
 
+  /** Returns a range after the template to the system. It then reads as zeros. */
+  discard(from: number, to: number): void {
+    systemCalls().discard(this.#address + BigInt(from), to - from);
+  }
+
   /**
    * Takes the movable pages out of the memory, and frees the others. The memory is then equal to the template. Returns
    * undefined, and leaves the memory as it was, if the system refuses.
@@ -73,7 +78,7 @@ export class SharedPages {
       if (template !== undefined) calls.moveIn(template, templateBytes, this.#address);
       return undefined;
     }
-    if (memoryBytes > bytes) calls.discard(this.#address + BigInt(bytes), memoryBytes - bytes);
+    if (memoryBytes > bytes) this.discard(bytes, memoryBytes);
     return { template, templateBytes, tail, bytes };
   }
 }

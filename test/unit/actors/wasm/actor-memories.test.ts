@@ -273,3 +273,15 @@ test("no image is taken of a lent memory while the system refuses instances", ()
   refused.mockRestore();
   expect(memories.image(actor)).toBeDefined();
 });
+
+test.for(WAYS)("clears only the free pages after the template, with %s", ([, instancesMax]) => {
+  const { memories, newActor } = worker(instancesMax);
+  const instance = memories.instanceOf(newActor(), revision);
+  grow(instance, 4);
+  const expected = Buffer.from(instance.bytes.fill(1));
+  const end = TEMPLATE_BYTES + 2 * PAGE_BYTES;
+  instance.adapter.freePages = () => [[4 * PAGE_BYTES, end]];
+  instance.clearFreePages();
+  expect(instance.changes().content.length).toBe(TEMPLATE_BYTES + 2 * PAGE_BYTES);
+  expect(instance.bytes.equals(expected.fill(0, TEMPLATE_BYTES, end))).toBe(true);
+});
