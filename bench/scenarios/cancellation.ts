@@ -35,7 +35,9 @@ export async function cancellation({
   });
   await once(model.listen(0, "127.0.0.1"), "listening");
   const url = `http://127.0.0.1:${(model.address() as AddressInfo).port}`;
-  const cluster = await BenchCluster.start(join(directory, "nodes"), NODES);
+  const cluster = await BenchCluster.start(join(directory, "nodes"), NODES, [
+    "egress.allowedAddresses=127.0.0.1",
+  ]);
   try {
     const { nodes } = cluster;
     const { wire } = nodes[0]!;

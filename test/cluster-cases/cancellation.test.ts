@@ -9,7 +9,7 @@ import { clientOf, REPEATING, spreadOver } from "./clients.ts";
 const IDS = ["a", "b", "c"];
 
 test("each level compensates once, also if a node is killed in the middle", async () => {
-  const cluster = await TestCluster.start(IDS);
+  const cluster = await TestCluster.start(IDS, ["egress.allowedAddresses=127.0.0.1"]);
   onTestFinished(() => cluster.dispose());
   const client = clientOf(cluster.node("a"), REPEATING);
   const jobs = new Jobs({ client }, "typescript");

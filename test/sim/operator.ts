@@ -174,8 +174,7 @@ export class Operator {
     const query = { kind: "cancel", partition, receiver: receiver!, id: id!, sender } as const;
     const token = tokenOf(envelope, 0);
     const note = (outcome: unknown): void => {
-      if (outcome === "removed" && !receiver!.startsWith(EPHEMERAL))
-        this.withdrawn.add(token);
+      if (outcome === "removed" && !receiver!.startsWith(EPHEMERAL)) this.withdrawn.add(token);
     };
     for (let times = random.chance(0.2) ? 2 : 1; times > 0; times--)
       node!.attempt(node!.query(query).then(note));

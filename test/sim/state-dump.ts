@@ -66,7 +66,9 @@ export function dumpState(state: PartitionState): Record<string, unknown> {
       hex(letter.envelope),
     ]),
     owedRequests: sorted(
-      [...state.owedRequests].filter(([, owed]) => !`${owed.sender} ${owed.receiver}`.includes(EPHEMERAL)),
+      [...state.owedRequests].filter(
+        ([, owed]) => !`${owed.sender} ${owed.receiver}`.includes(EPHEMERAL),
+      ),
     ),
     clusterVersion: state.clusterVersion,
     settings: state.settings ?? "none",

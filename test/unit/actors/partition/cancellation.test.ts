@@ -71,18 +71,21 @@ test("wakes a sleeping actor for its waiting message", () => {
   expectSameAsLog(driver);
 });
 
-test.for([1, 2, 3, 5, 8])("a large message that is cancelled after %i steps never runs", (steps) => {
-  const driver = new ShardDriver([ECHO], 1);
-  driver.handle({ kind: "cluster-version", version: CLUSTER_VERSION });
-  driver.settle();
-  const echo = "default/echo/a";
-  const ask = driver.submit(echo, "x".repeat(8 * MIB), { id: "large", wantsReply: true });
-  for (let i = 0; i < steps; i++) driver.step();
-  expect(cancel(driver, "large", echo)).toBe("not-found");
-  expect(driver.resultOf(ask)).toMatchObject(CANCELLED);
-  driver.restart();
-  expect([handledBy(driver, echo), driver.state.contents.incoming.size]).toEqual([[], 0]);
-});
+test.for([1, 2, 3, 5, 8])(
+  "a large message that is cancelled after %i steps never runs",
+  (steps) => {
+    const driver = new ShardDriver([ECHO], 1);
+    driver.handle({ kind: "cluster-version", version: CLUSTER_VERSION });
+    driver.settle();
+    const echo = "default/echo/a";
+    const ask = driver.submit(echo, "x".repeat(8 * MIB), { id: "large", wantsReply: true });
+    for (let i = 0; i < steps; i++) driver.step();
+    expect(cancel(driver, "large", echo)).toBe("not-found");
+    expect(driver.resultOf(ask)).toMatchObject(CANCELLED);
+    driver.restart();
+    expect([handledBy(driver, echo), driver.state.contents.incoming.size]).toEqual([[], 0]);
+  },
+);
 
 test("a relayed request waits until the partition has logged its cluster version", () => {
   const driver = new ShardDriver([ECHO], 2, { frameBytesMax: 65_536, effectsBytesMax: 49_152 });
