@@ -68,7 +68,8 @@ export class Wire {
   }
 
   async cancel(receiver: string, id: string): Promise<void> {
-    await promised((done) => this.#messages.cancelMessage({ receiver, id }, done));
+    const request = { receiver, id, client: "", sender: "" };
+    await promised((done) => this.#messages.cancelMessage(request, done));
   }
 
   async actor(address: string): Promise<Actor> {

@@ -482,10 +482,10 @@ export class ShardDriver {
   }
 
   /** Like `query`, for an answer that may come later. Returns a function that returns the answer so far. */
-  startQuery(query: Query): () => unknown {
+  startQuery(query: Query, work = (): void => this.settle()): () => unknown {
     const requestId = ++this.lastRequest;
     this.handle({ kind: "query", requestId, query });
-    this.settle();
+    work();
     return () => this.answers.get(requestId);
   }
 

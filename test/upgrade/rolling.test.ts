@@ -72,8 +72,9 @@ test("nodes of two versions take partitions over from each other, and callers no
   // Nodes of the previous version could not read its parts.
   await deployPasser("mixed");
   expect((await refusal(wireOf("a").ask(large))).detail?.code).toBe("MESSAGE_TOO_LARGE");
+  const absent = { receiver: large.receiver, id: "absent", client: "", sender: "" };
   const cancel = (wire = wireOf("a")) =>
-    wire.call(wire.messages.cancelMessage.bind(wire.messages), { ...large, id: "absent" });
+    wire.call(wire.messages.cancelMessage.bind(wire.messages), absent);
   await expect(cancel()).rejects.toThrow(/Cancelling a message/);
   // Nodes of the previous version must continue with all that the new node has written. This also undoes the upgrade.
   await replace("b", "SIGTERM", LAUNCHER);

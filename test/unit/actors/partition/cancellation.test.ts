@@ -1,6 +1,7 @@
 /** Cancellations that meet mailbox pages, large messages, old cluster versions and restarts. */
 import { expect, test } from "vitest";
 import { encodeCancellationRequest } from "../../../../src/actors/message/cancellation.ts";
+import { writeCheckpoint } from "../../../../src/actors/partition/checkpoint/checkpoint-writer.ts";
 import { CLUSTER_VERSION } from "../../../../src/base/cluster-version.ts";
 import { MIB } from "../../../support/large-contents.ts";
 import { lettersIn, ShardDriver } from "../../../support/shard-driver.ts";
@@ -109,4 +110,23 @@ test("a compiled agent gets the notice as a failure, and then its next message",
   expect(cancel(driver, "running")).toBe("stopping");
   expect(handledBy(driver, ANNA).slice(1)).toEqual(["the message was cancelled", "put last 1"]);
   expectSameAsLog(driver);
+});
+
+test("reports the outcome only when it is durable", () => {
+  const driver = sleepyShard();
+  driver.ask(ANNA, `wait 1 ${DAY_MS}`, "running");
+  const query = { kind: "cancel", partition: 0, receiver: ANNA, id: "running" } as const;
+  const answer = driver.startQuery(query, () => driver.run());
+  expect(answer()).toBeUndefined();
+  driver.settle();
+  expect(answer()).toBe("stopping");
+});
+
+test("a checkpoint keeps the requests that are yet to be sent", () => {
+  const driver = sleepyShard();
+  driver.state.owedRequests.set(5, { sender: ANNA, receiver: at("bob") });
+  const { content } = writeCheckpoint(driver.state, { lastFrameNo: 0, lastCrc: 0, epoch: 0 });
+  const recovery = driver.newRecovery();
+  recovery.begin("", content.copy(Infinity)!);
+  expect(recovery.state.owedRequests).toEqual(driver.state.owedRequests);
 });
