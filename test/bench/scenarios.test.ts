@@ -223,10 +223,10 @@ test("verifies the backlog of sleepers after a kill and a takeover", async () =>
   await expect(bench(...flags)).rejects.toThrow(/needs --storage/);
 });
 
-test("measures the last call of a cancelled job", async () => {
+test("the agents of a cancelled job stop, and their last call is measured", async () => {
   const report = await bench("cancellation", "--rounds", "2", "--replicas", "1");
   expectFigures(report, ["answer_p50_ms"]);
-  expect(report.figures["last_call_max_ms"]).toBeGreaterThanOrEqual(0);
+  expect(report.ratios["last_call_to_answer"]).toEqual(expect.any(Number));
 });
 
 test("measures what standbys read, and a takeover", async () => {

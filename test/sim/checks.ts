@@ -16,6 +16,7 @@ import { promise } from "./failure.ts";
 import { History, lostTail } from "./history.ts";
 import type { Durable, LostTail } from "./history.ts";
 import { Ledger, type LedgerPorts } from "./ledger.ts";
+import type { Operator } from "./operator.ts";
 import { tokenOf } from "./plan.ts";
 import type { SendStream } from "./send-stream.ts";
 import { Shadow } from "./shadow.ts";
@@ -225,7 +226,7 @@ export class Checks {
   }
 
   /** Checks that cancelled handlers have ended, and that a message whose cancellation was `removed` was never handled. */
-  checkCancelled(reported: ReadonlySet<string>): void {
+  checkCancelled({ withdrawn: reported, retried }: Operator): void {
     const { ledger, ports } = this;
     const logged = new Set(this.shadows.flatMap(({ withdrawn }) => [...withdrawn]));
     const lost = ports.swarm.faults.has("tailLosses") ? [] : [...reported.difference(logged)];
@@ -236,8 +237,8 @@ export class Checks {
     }
     for (const token of logged) {
       ports.coverage.hit("waiting message cancelled");
-      const isKeptOut = !ledger.handled.has(token) || ledger.mayBeShared(token);
-      promise(isKeptOut, () => `${token} was cancelled while it waited, and was handled`);
+      const isShared = ledger.mayBeShared(token) || retried.values().some((one) => token.startsWith(one));
+      promise(isShared || !ledger.handled.has(token), () => `${token} was cancelled while it waited, and was handled`);
     }
   }
 

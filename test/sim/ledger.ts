@@ -464,7 +464,7 @@ export class Ledger {
   /** Whether the token may belong to more than one message. */
   mayBeShared(token: string): boolean {
     const isReverted = this.books.some(({ replacements }) => replacements.mayRecur(token));
-    return this.retries > 0 || this.repeated.has(rootOf(token)) || isReverted;
+    return this.repeated.has(rootOf(token)) || isReverted;
   }
 
   private hasStartedOver(actor: string): boolean {

@@ -221,7 +221,7 @@ export class World {
       if (!(await this.step())) return;
     }
     this.checks.end(this.processors(), this.clients, this.sends);
-    this.checks.checkCancelled(this.operator.withdrawn);
+    this.checks.checkCancelled(this.operator);
     for (const processor of this.processors()) {
       await checkKeptHistory(processor, {
         ...{ log: this.log, coverage: this.coverage },

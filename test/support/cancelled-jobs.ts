@@ -76,11 +76,33 @@ export async function onMessage({ text, headers }, ctx) {
   }
   if (verb === "retry") await Promise.all([call(url("hang"), 1), call(url("hang"), 200).catch(() => note("ended"))]);
   if (verb === "callback") await fetch(url("hang")).catch(() => note("caught")).finally(async () => { await note("one"); await note("two"); });
+  if (verb === "tagged") {
+    const tag = ([text]) => note(text);
+    try { await fetch(url("hang")); } finally { await tag\`tagged\`; }
+  }
+  if (verb === "delegate") {
+    async function* undo() { await note("one"); yield; await note("two"); }
+    async function* work() {
+      try { await fetch(url("hang")); } finally {
+        try { yield; } catch { await note("thrown"); }
+        yield* undo();
+        await note("three");
+      }
+    }
+    const steps = work();
+    await steps.next();
+    await note("refused").catch(() => {});
+    await steps.throw(new Error());
+    await note("refused").catch(() => {});
+    await steps.next();
+  }
   if (verb === "leak") {
     const parse = async () => { try { JSON.parse("{"); } catch { await note("caught"); } };
     const steps = async () => { try { JSON.parse("{"); } catch { for await (const text of (0, ["a", "b"])) await note(text); } };
+    const nested = async () => { try { JSON.parse("{"); } catch { for await (const text of await await ["c"]) await note(text); } };
     await parse();
     await steps();
+    await nested();
     await fetch(url("hang"));
   }
 }`;
@@ -134,7 +156,7 @@ async def handle(message, ctx):
         finally:
             ctx.send(at(name), "note - sent")
             raise ValueError("botched")
-    if verb in ("shield", "saga", "release", "second", "standard"):
+    if verb in ("shield", "saga", "release", "second", "last", "standard"):
         async def pay():
             await fetch("hang")
             await note("paid")
@@ -148,21 +170,43 @@ async def handle(message, ctx):
                 await ctx.sleep(0.001)
             finally:
                 await pay()
-        elif verb == "second":
+        elif verb in ("second", "last"):
             async def insist():
-                with contextlib.suppress(Exception):
-                    await ctx.ask("default/absent/x", "")
+                for _ in range(2):
+                    with contextlib.suppress(Exception):
+                        await ctx.ask("default/absent/x", "")
                 await pay()
             try:
-                raise ValueError
+                if verb == "second":
+                    raise ValueError
             except ValueError:
                 await insist()
+            finally:
+                if verb == "last":
+                    await insist()
         else:
             try:
                 raise ValueError
             except ValueError:
                 await asyncio.gather(pay())
         await fetch("late")
+    if verb == "enter":
+        @contextlib.asynccontextmanager
+        async def entered(path):
+            yield await fetch(path)
+        try:
+            async with entered("hang"):
+                await note("entered")
+        finally:
+            async with entered("undo"):
+                await note("left")
+    if verb == "leak":
+        try:
+            raise ValueError
+        except ValueError:
+            with contextlib.suppress(Exception):
+                await ctx.ask("default/absent/x", "")
+        await fetch("hang")
     if verb == "abandon":
         asked = below(0, cancel=argument != "keep")
         await fetch("gate")
@@ -191,7 +235,7 @@ const FILES = {
 export const CANCELLED = { code: "MESSAGE_CANCELLED" };
 
 /** Stands for a model. It answers `/hang` and `/gate` only when a test says so, and never ends `/endless`. */
-export class JobServer {
+class JobServer {
   url = "";
   readonly #calls = new Map<string, ServerResponse[]>();
   readonly #server = createServer((request, response) => {
@@ -317,7 +361,7 @@ export function testCancellation(node: KitNode, jobs: Jobs): void {
   });
 
   const verbs = ["shield", "saga", "release", "second"];
-  if (jobs.language === "python") verbs.push("standard");
+  if (jobs.language === "python") verbs.push("last", "standard");
   test.each(verbs)("%s: shielded code that is running finishes", async (verb) => {
     const result = jobs.start(`${verb} ${verb}`);
     const call = await server.called(`hang/${verb}`);

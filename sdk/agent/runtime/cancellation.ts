@@ -21,25 +21,37 @@ export function enterShield(): Shield | undefined {
 }
 
 /** Called when shielded code ends or pauses, because its caller goes on then. Returns `value`. */
-export function leaveShield<T>(value: T, shield: Shield | undefined): T {
+export function leaveShield(shield: Shield | undefined, value?: unknown): unknown {
   if (shield !== undefined) chain.owner = shield.outer;
   return value;
 }
 
 /** Called when shielded code goes on after a `yield`. Returns `value`. */
-export function resumeShield<T>(value: T, shield: Shield | undefined): T {
+export function resumeShield(shield: Shield | undefined, value?: unknown): unknown {
   if (shield !== undefined) chain.owner = shield;
   return value;
 }
 
-/** Leaves the shield at each step of a `for await`. `source` comes from the wrapper in owners.ts. */
-export function shieldSteps(source: AsyncIterable<unknown>, shield: Shield | undefined): object {
-  const steps = source[Symbol.asyncIterator]();
-  const leaving = {
-    next: () => leaveShield(steps.next(), shield),
-    return: () => leaveShield(steps.return!(), shield),
-  };
-  return { [Symbol.asyncIterator]: () => leaving };
+type Steps = Record<string, ((...args: unknown[]) => unknown) | undefined>;
+type Source = Record<symbol, (() => Steps) | undefined>;
+
+/** Wraps the operand of a `for await` or `yield*`: each step is shielded, and the pause after it is not. */
+export function shieldSteps(shield: Shield | undefined, source: Source): Source {
+  const stepOf = (steps: Steps, name: string): Steps[string] =>
+    steps[name] &&
+    ((...args) => {
+      resumeShield(shield);
+      return leaveShield(shield, steps[name]!(...args));
+    });
+  const wrapped: Source = {};
+  for (const key of [Symbol.iterator, Symbol.asyncIterator]) {
+    if (!source[key]) continue;
+    wrapped[key] = () => {
+      const steps = source[key]!();
+      return Object.fromEntries(["next", "return", "throw"].map((one) => [one, stepOf(steps, one)]));
+    };
+  }
+  return wrapped;
 }
 
 export function runShielded<T>(code: () => T): T {
@@ -47,7 +59,7 @@ export function runShielded<T>(code: () => T): T {
   try {
     return code();
   } finally {
-    leaveShield(undefined, shield);
+    leaveShield(shield);
   }
 }
 

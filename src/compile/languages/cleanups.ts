@@ -7,6 +7,8 @@ import type { Insertions } from "./insertions.ts";
 import { bodyOf, filesOf, isFunction } from "./variables/bundle-files.ts";
 
 const SHIELD = `${RUNTIME_VARIABLE}Shield`;
+/** Waiting may call too: some packages begin a request only when its promise is awaited. */
+const MAY_CALL = /^(Call|New|TaggedTemplate|Await|Yield)Expression$|^ForOfStatement$/;
 
 export interface Cleanups {
   readonly blocks: readonly BlockStatement[];
@@ -47,7 +49,7 @@ function cleanupCallbackOf({ callee, arguments: given }: CallExpression): AnyNod
 }
 
 function hasCall(node: AnyNode): boolean {
-  return findNodeAt(node, undefined, undefined, "CallExpression") !== undefined;
+  return findNodeAt(node, undefined, undefined, (type) => MAY_CALL.test(type)) !== undefined;
 }
 
 /** Whether the program may wait in shielded code, even if it makes no HTTP calls. */
@@ -59,16 +61,23 @@ export function needsShields(code: string, { blocks, callbacks }: Cleanups): boo
 /** Called after `wrapAwaits`, whose wrappers must be inside these. */
 export function shieldCleanups({ blocks, callbacks }: Cleanups, insertions: Insertions): void {
   const add = (at: number, text: string): void => insertions.add(at, insertedText(text));
+  // The shield comes first, so that the order of the wrappers that end at one position does not matter.
   const wrap = (start: number, name: string, end: number): void => {
-    add(start, ` ${RUNTIME_VARIABLE}.${name}(`);
-    add(end, `, ${SHIELD})`);
+    add(start, ` ${RUNTIME_VARIABLE}.${name}(${SHIELD}, `);
+    add(end, ")");
   };
   for (const block of blocks) {
     add(block.start + 1, `const ${SHIELD} = ${RUNTIME_VARIABLE}.enterShield(); try {`);
-    add(block.end - 1, `} finally { ${RUNTIME_VARIABLE}.leaveShield(0, ${SHIELD}); }`);
+    add(block.end - 1, `} finally { ${RUNTIME_VARIABLE}.leaveShield(${SHIELD}); }`);
     // The caller of a function that pauses is not shielded. The wrapper of `await` restores the shield afterwards.
     recursive(block, undefined, {
       Function: () => undefined,
+      // A `yield` that throws skips its wrapper. The bundler turns each `await` into one if the program imports `async_hooks`.
+      TryStatement: (statement, state, visit) => {
+        for (const inner of [statement.handler?.body, statement.finalizer])
+          if (inner) add(inner.start + 1, `${RUNTIME_VARIABLE}.resumeShield(${SHIELD});`);
+        base.TryStatement!(statement, state, visit);
+      },
       AwaitExpression: ({ start, end, argument }, state, visit) => {
         visit(argument, state);
         wrap(start + "await".length, "leaveShield", end);
@@ -83,8 +92,8 @@ export function shieldCleanups({ blocks, callbacks }: Cleanups, insertions: Inse
       },
       YieldExpression: ({ start, end, argument, delegate }, state, visit) => {
         if (argument) visit(argument, state);
-        if (!argument || delegate) return;
-        wrap(start + "yield".length, "leaveShield", end);
+        if (delegate) wrap(insertions.code.indexOf("*", start) + 1, "shieldSteps", end);
+        else wrap(start + "yield".length, "leaveShield", end);
         wrap(start, "resumeShield", end);
       },
     });

@@ -21,7 +21,7 @@ from .errors import AskError, HandlerEnded, call_ended
 from .failure import how_failed, release_reserve
 from .http import Response
 from .loop import Loop, milliseconds
-from .shields import Shield, Turn, is_shielded
+from .shields import Shield, is_shielded
 
 DONE, OPEN = 0, 1
 _ALL_HANDLERS = 0
@@ -63,7 +63,6 @@ _acting = _own
 def _enter(handler):
     global _own, _acting
     _own = _acting = handler
-    Turn.is_after_failure = False
 
 
 def _go_on():
@@ -252,7 +251,6 @@ def answered(message, number: int, is_failure: bool) -> None:
     if is_failure and asker.is_cancelled and message._error_code == _CANCELLED_CODE:
         future.cancel()
     elif is_failure:
-        Turn.is_after_failure = number in _shielded_asks
         error = AskError(message._error_code, message.text)
         if (facts := message.headers.get("caxton-failure")) is not None:
             error._facts = tuple(facts.split())

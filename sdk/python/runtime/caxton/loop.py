@@ -8,7 +8,7 @@ from collections import deque
 
 import _caxton
 
-from .shields import Turn, context_of_task, is_shielded
+from .shields import context_of_task, is_shielded
 
 # The longest delay that the host keeps exactly, some 285,000 years.
 _MS_MAX = 2**53
@@ -62,8 +62,6 @@ class Loop(asyncio.AbstractEventLoop):
     def fire(self, number: int) -> None:
         handle = self._timers.pop(number, None)
         if handle is not None:
-            # A sleep just goes on. Other timers, such as that of asyncio.timeout, make a wait fail.
-            Turn.is_after_failure = handle.is_shielded and handle._callback is not futures._set_result_unless_cancelled
             self._ready.append(handle)
 
     def call_soon(self, callback, *args, context=None):

@@ -10,7 +10,7 @@ import type { CancelInput, CancelOutcome } from "../../contract/messages.ts";
 import { agentOf, hashAddressText, plainAddress } from "../../message/address.ts";
 import { encodeCancellationRequest } from "../../message/cancellation.ts";
 import { FLAG_CLIENT } from "../../message/envelope-codes.ts";
-import { encodeEnvelope, receiverOf } from "../../message/envelope.ts";
+import { encodeEnvelope, receiverOf, senderOf } from "../../message/envelope.ts";
 import { messageIdOf } from "../../message/message-id.ts";
 import { encodeControl } from "../control.ts";
 import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
@@ -77,7 +77,7 @@ export class Cancellations {
     while (this.hasWork) {
       const job = this.#jobs.shift();
       if (job !== undefined) job();
-      else this.#send(...owedRequests.entries().next().value!);
+      else this.#send(owedRequests.entries().next().value!);
     }
     this.handlers.tick();
   }
@@ -144,11 +144,12 @@ export class Cancellations {
   #follow(request: PendingMessage): void {
     if (request.consumed) return;
     const address = receiverOf(request.bytes, request.offset);
+    const asker = this.#host.state.agents.get(agentOf(senderOf(request.bytes, request.offset)));
     const found = (targets: Target[] | Error): void => {
       if (request.consumed) return;
       if (targets instanceof Error)
         this.#host.ports.logError(address, `dropped a cancellation: ${targets.message}`);
-      const target = targets instanceof Error ? undefined : targets[0];
+      const target = targets instanceof Error ? undefined : targets.at(-1);
       const message = target?.handler?.isCancelled === true ? undefined : target?.seq;
       const isLogged = request.logPosition >= 0;
       if (!isLogged) this.#host.state.consume(undefined, request.seq);
@@ -157,7 +158,8 @@ export class Cancellations {
     this.#search({
       address,
       matches: byRequest(request),
-      targetsMax: 1,
+      // An ephemeral asker uses the same numbers again after a restart, and means its newest ask.
+      targetsMax: asker?.isEphemeral === true ? Infinity : 1,
       mayBeInPage: false,
       found,
     });
@@ -195,7 +197,7 @@ export class Cancellations {
     carryOut(host, control);
   }
 
-  #send(ask: number, owed: OwedRequest): void {
+  #send([ask, owed]: [number, OwedRequest]): void {
     const { state, frames, mail, ports } = this.#host;
     const hash = hashAddressText(owed.receiver);
     const destination = state.destinationOf(hash);

@@ -84,10 +84,12 @@ export function failHandler(
   state: PartitionState,
   actor: Actor,
   handler: Handler,
-  { code, reason }: HandlerFailure,
+  { code: cause, reason }: HandlerFailure,
   attempts: number,
   atMs: number,
 ): BrokenPromise | undefined {
+  // Otherwise the sender or an operator might retry the work.
+  const code = handler.isCancelled && cause === "AGENT_FAILED" ? "MESSAGE_CANCELLED" : cause;
   const envelope = letterOf(state, actor, handler, code);
   close(state, actor, handler);
   for (const ask of actor.asks.values()) {
