@@ -132,17 +132,22 @@ export function actorCommand(): Command {
 function addAddressCommands(command: Command): void {
   const argument = ["<address>", "namespace/agent/key; without a key: default"] as const;
   withWatch(command.command("inspect"))
-    .description("show one actor")
+    .description("show one actor, and the messages of its open handlers")
     .argument(...argument)
     .option("--variables", "show its variables, key-value state and timers instead", false)
     .option("--at <point>", `show these not now, but after ${POINT_FORMS}`, pastPoint)
     .inWatchedSession(async (session, address: string, { variables, at }: InspectOptions) => {
       if (variables || at !== undefined) return printVariables(session, address, at);
       const { client, printer } = session;
-      const { actor } = await client.actors.getActor({ address });
-      printer.facts(actor!, [
+      const { actor, waits } = await client.actors.getActor({ address });
+      const handlers = waits.filter(({ kind }) => kind === "WAIT_KIND_HANDLER");
+      printer.facts({ ...actor!, waits }, [
         ...COLUMNS,
         ...VERSION_FACTS.filter(({ value }) => value(actor!) !== ""),
+        ...handlers.map(({ messageId, name }) => ({
+          title: "HANDLER",
+          value: () => `${messageId} from ${name}`,
+        })),
       ]);
     });
   command

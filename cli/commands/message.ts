@@ -6,6 +6,7 @@ import { shorten } from "../../src/base/errors.ts";
 import { isJsonText } from "../../src/base/json-object.ts";
 import { printableCell } from "../../src/base/printable.ts";
 import type {
+  CancelOutcome,
   OutgoingMessage,
   SubscribeMessagesResponse,
 } from "../../src/gen/caxton/v1/message.ts";
@@ -22,6 +23,12 @@ import { addTraceCommand } from "./message-trace.ts";
 const ASK_TIMEOUT_MS = 30_000;
 const TO = "namespace/agent/key; without a key: default";
 const STREAMED_CONTENT_LENGTH_MAX = 120;
+
+const CANCEL_OUTCOMES: Readonly<Partial<Record<CancelOutcome, string>>> = {
+  CANCEL_OUTCOME_REMOVED: "is cancelled, and has had no effect",
+  CANCEL_OUTCOME_STOPPING: "is cancelled, and its handler is stopping",
+  CANCEL_OUTCOME_FINISHED: "has already ended",
+};
 
 interface MessageOptions {
   readonly to?: string;
@@ -48,6 +55,11 @@ interface StreamOptions {
   readonly count?: number;
 }
 
+interface CancelOptions {
+  readonly client?: string;
+  readonly sender?: string;
+}
+
 type SendOptions = MessageOptions & Partial<LinesOptions>;
 
 interface AskOptions extends MessageOptions {
@@ -56,7 +68,9 @@ interface AskOptions extends MessageOptions {
 }
 
 export function messageCommand(): Command {
-  const command = new Command("message").description("send, ask, stream and trace messages");
+  const command = new Command("message").description(
+    "send, ask, cancel, stream and trace messages",
+  );
   withLinesOptions(withMessageOptions(command.command("send").option("--to <address>", TO)))
     .description("send a message, or many as JSON lines; returns when all are durable")
     .inSession((session, stdin: string | undefined, options: SendOptions) =>
@@ -69,6 +83,16 @@ export function messageCommand(): Command {
     .inSession((session, stdin: string | undefined, options: AskOptions) =>
       ask(session, outgoing(options, stdin), options),
     );
+  const sender =
+    "cancel the message of this client or actor instead of your own; * for the only sender of this id";
+  command
+    .command("cancel")
+    .description("cancel a message that waits or runs, and the asks that its handler waits for")
+    .argument("<address>", TO)
+    .argument("<id>", "id of the message; 'caxton actor inspect' shows those that run")
+    .option("--client <name>", "name with which you have sent the message")
+    .addOption(new Option("--sender <name>", sender).conflicts("client"))
+    .inSession(cancel);
   command
     .command("stream")
     .description("print messages as they become durable, until interrupted")
@@ -182,6 +206,20 @@ async function ask(
     ]);
   }
   printer.content(reply.content, { id, duplicate, reply });
+}
+
+async function cancel(
+  session: Session,
+  receiver: string,
+  id: string,
+  { client = "", sender = "" }: CancelOptions,
+): Promise<void> {
+  const answer = await session.client.messages.cancelMessage({ receiver, id, client, sender });
+  const absent =
+    sender === ""
+      ? "is not found among your messages, and is refused if it arrives soon. For another sender's message, add --sender"
+      : "is not found: it has ended, or has not arrived";
+  session.printer.sentence(`${id} ${CANCEL_OUTCOMES[answer.outcome] ?? absent}`, answer);
 }
 
 /** If the call fails and can be repeated, prints the option that makes the repeated message take effect only once. */

@@ -131,6 +131,36 @@ describe("with an agent", () => {
     expect((await send()).stdout).toContain("d1 was already accepted");
   });
 
+  test("finds and cancels a running message, and says why others are not cancelled", async () => {
+    const source = join(folder, "sleeper.ts");
+    writeFileSync(source, "export const onMessage = (_, ctx) => ctx.sleep(600_000);");
+    await caxton("agent", "deploy", source, "--name", "sleeper");
+    const to = "default/sleeper/one";
+    const cancel = async (...args: string[]) =>
+      (await caxton("message", "cancel", to, ...args)).stdout;
+    for (const id of ["runs", "waits"])
+      await caxton("message", "send", "--to", to, "--content", "", "--id", id, "--client", "me");
+    await expect
+      .poll(async () => (await caxton("actor", "inspect", to)).stdout)
+      .toMatch(/^handler: +runs from me$/m);
+    expect(await json("actor", "inspect", to)).toHaveProperty("waits.0.messageId", "runs");
+    expect(await cancel("waits", "--client", "me")).toBe(
+      "waits is cancelled, and has had no effect\n",
+    );
+    expect(await cancel("waits", "--client", "me")).toBe("waits has already ended\n");
+    expect(await cancel("runs")).toContain("add --sender");
+    expect(await cancel("runs", "--sender", "me")).toBe(
+      "runs is cancelled, and its handler is stopping\n",
+    );
+    expect(await json("message", "cancel", to, "absent", "--sender", "*")).toEqual({
+      outcome: "not_found",
+    });
+    await expect
+      .poll(async () => (await caxton("actor", "history", to)).stdout)
+      .toContain("the code learns that its message is cancelled");
+    await caxton("agent", "delete", "sleeper", "--yes");
+  });
+
   test("shows state, and inspects, resets and releases actors", async () => {
     const to = "default/probe/kept";
     await caxton("message", "ask", "--to", to, "--content", "put colour blue");

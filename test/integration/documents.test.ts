@@ -48,6 +48,7 @@ test.for([
   "docs/start/llm-agent.md",
   "docs/agents/assemblyscript.md",
   "docs/agents/streaming.md",
+  "docs/agents/cancellation.md",
   ...WITH_CURL,
 ])("%s does what it says", { timeout: DOCUMENT_TIMEOUT_MS }, async (document, { skip }) => {
   skip(!hasCurl && WITH_CURL.includes(document), "this machine has no curl");
