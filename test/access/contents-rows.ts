@@ -88,7 +88,7 @@ const WITHOUT_CONTENTS = `
   GetStatus ListNodes GetConfig ReloadConfig GetPause ResumeServer GetBackupStatus GetAdvice GetVersion GetCluster DrainNode UndrainNode
   RemoveNode TransferLeadership CreateToken CreateUserToken ListTokens RevokeToken SetSecret ListSecrets RemoveSecret GetCaller
   CheckPermission CreateGrant ListGrants RevokeGrant SetRole ListRoles DeleteRole SetNamespace GetNamespace ListNamespaces DeleteNamespace
-  ListIssuers ListAuditRecords VerifyAudit RevertActor ForkActor`;
+  ListIssuers ListAuditRecords VerifyAudit RevertActor ForkActor CancelMessage`;
 
 export const CONTENTS_ROWS: Readonly<Record<string, ContentsRow>> = {
   ...Object.fromEntries(WITHOUT_CONTENTS.match(/\w+/g)!.map((name) => [name, { marks: "" }])),

@@ -78,6 +78,7 @@ export const rowsFor = (isCluster: boolean): Readonly<Record<string, Row>> => {
     UnpinActor: { needs: "agents.deploy", request: actor },
     SendMessage: { needs: "messages.send", request: message },
     Ask: { needs: "messages.send", request: message },
+    CancelMessage: { needs: "messages.send", request: { receiver: ACTOR, id: "absent" } },
     BatchMessages: { needs: "messages.send", request: { calls: [message] } },
     ExchangeMessages: { needs: "messages.send", request: { calls: [message] } },
     SubscribeMessages: { needs: "contents.read", request: { address: "pay" } },

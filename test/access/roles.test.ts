@@ -144,6 +144,28 @@ describe("an ask", () => {
   });
 });
 
+test("a caller cancels only its own messages, also ahead of them", async () => {
+  const [owner, other, operator] = [
+    await callers.as("owner", "caller", "shop/cart"),
+    await callers.as("other", "caller", "shop/cart"),
+    await callers.as("night-shift", "operator", "shop/cart"),
+  ];
+  const running = { receiver: "shop/cart/cancelled", id: "running" };
+  const later = { ...running, id: "later" };
+  await owner.send(running.receiver, "wait", { id: running.id });
+  for (const request of [running, later]) {
+    const cancel = (more: object) => other.messages.cancelMessage({ ...request, ...more });
+    expect(await cancel({})).toEqual({ outcome: "CANCEL_OUTCOME_NOT_FOUND" });
+    expect(await codeOf(cancel({ client: "owner" }))).toBe("CLIENT_NOT_ALLOWED");
+    for (const sender of ["owner", "*"]) expect(await codeOf(cancel({ sender }))).toBe(DENIED.code);
+  }
+  const outcomeOf = async (request: object) =>
+    (await operator.messages.cancelMessage({ ...request, sender: "owner" })).outcome;
+  expect(await outcomeOf(running)).toMatch(/STOPPING|REMOVED/);
+  expect(await outcomeOf(later)).toBe("CANCEL_OUTCOME_NOT_FOUND");
+  expect((await owner.ask(later.receiver, "hi", { id: later.id })).text).toBe("for owner");
+});
+
 test("a viewer gets no contents, and a reader does", async () => {
   await admin.ask("pay/ledger/failing", `fail ${PRIVATE}`).catch(() => undefined);
   const seenBy = async ({ agents, deadLetters }: CaxtonClient) =>
