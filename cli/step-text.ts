@@ -17,6 +17,7 @@ const CONTENT_MARGIN = `${" ".repeat(LABEL_WIDTH + 2)}| `;
 const NOTICES: Readonly<Partial<Record<string, string>>> = {
   "import-timers": "none: the code sets its timers again",
   "end-handlers": "none: the code learns that the node has ended open handlers",
+  cancel: "none: the code learns that its message is cancelled",
 };
 
 /** Returns lines for `Printer.drawn`. `firstTurn` is set if the step stands for several turns. */

@@ -205,6 +205,22 @@ test("shows a reply as it streams, and what the actor waits for meanwhile", asyn
   await textOf(card(page, "Waits for")).toMatch(/Nothing but its next message/);
 });
 
+test("cancels an open handler after a confirmation, and shows that in the history", async () => {
+  const address = "shop/cart/stopped";
+  const asking = callers.admin.ask(address, { wait: "shut" }, { id: "stop-me" });
+  const failure = expect(asking).rejects.toMatchObject({ code: "MESSAGE_CANCELLED" });
+  const isOpen = async () => (await callers.admin.actors.getActor({ address })).waits.length > 0;
+  await expect.poll(isOpen).toBe(true);
+  const page = await open(`actors/${address}`);
+  await card(page, "Waits for").getByRole("button", { name: "Cancel message" }).click();
+  const dialog = page.getByRole("dialog");
+  await textOf(dialog).toContain(`caxton message cancel ${address} stop-me --sender operator`);
+  await dialog.getByRole("button", { name: "Cancel message" }).click();
+  await failure;
+  await page.getByText("Cancelled stop-me.").waitFor();
+  await textOf(page.locator("main")).toContain("the code learns that its message is cancelled");
+});
+
 test("a second click repeats a message after an error of the node, and sends a new one after a verdict", async () => {
   const page = await open("actors/shop/cart/clicked");
   const answers = [

@@ -2,6 +2,7 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { ForkActorResponse, RevertActorResponse } from "../../../src/gen/caxton/v1/actor.ts";
+import type { CancelMessageResponse } from "../../../src/gen/caxton/v1/message.ts";
 import { actorPath, call, readActor } from "../../api/client.ts";
 import { useLoad } from "../../api/load.ts";
 import { Action } from "../../ui/action.tsx";
@@ -31,6 +32,34 @@ export function Release({ address }: OfActor): VNode {
       <p>
         It continues from its last committed turn. If the cause is still there, it is quarantined
         again.
+      </p>
+    </Action>
+  );
+}
+
+export function CancelMessage({
+  address,
+  id,
+  sender,
+}: OfActor & { readonly id: string; readonly sender: string }): VNode {
+  const run = async (): Promise<string> => {
+    const body = { receiver: address, id, sender };
+    const { outcome } = await call<CancelMessageResponse>("messages:cancel", { body });
+    return outcome === "not_found" ? `${id} has already ended.` : `Cancelled ${id}.`;
+  };
+  return (
+    <Action
+      label="Cancel message"
+      title={`Cancel ${id} from ${sender}`}
+      isDangerous
+      permission="agents.operate"
+      resource={address}
+      command={commandText("message cancel", [address, id], { sender })}
+      run={run}
+    >
+      <p>
+        Its handler stops, and so do the actors and HTTP calls that it waits for. Its work so far
+        stays, unless its code undoes it.
       </p>
     </Action>
   );

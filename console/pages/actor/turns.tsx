@@ -168,6 +168,7 @@ function Step({
 const NOTICES: Readonly<Record<string, string>> = {
   "import-timers": "the code sets its timers again",
   "end-handlers": "the node ends the open handlers",
+  cancel: "the code learns that its message is cancelled",
 };
 
 function summaryOf(step: Json<HistoryStep>): string {

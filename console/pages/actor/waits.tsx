@@ -4,13 +4,16 @@ import type { Json } from "../../api/json.ts";
 import { many } from "../../ui/format.ts";
 import { Party, Time, TraceLink } from "../../ui/parts.tsx";
 import { Empty } from "../../ui/states.tsx";
+import { CancelMessage } from "./actions.tsx";
 
 export function Waits({ actor, waits }: Json<GetActorResponse>): VNode {
   if (waits.length > 0)
     return (
       <ul class="items">
         {waits.map((wait) => (
-          <li>{describe(wait)}</li>
+          <li key={wait.kind === "handler" ? `${wait.messageId} ${wait.name}` : undefined}>
+            {describe(wait, actor!.address)}
+          </li>
         ))}
       </ul>
     );
@@ -25,14 +28,18 @@ export function Waits({ actor, waits }: Json<GetActorResponse>): VNode {
   );
 }
 
-function describe({ kind, name, messageId, untilMs }: Json<Wait>): ComponentChildren {
+function describe(
+  { kind, name, messageId, untilMs }: Json<Wait>,
+  address: string,
+): ComponentChildren {
   const time = <Time ms={untilMs} />;
   const deadline = untilMs > 0 && <span class="quiet">, fails {time}</span>;
   switch (kind) {
     case "handler":
       return (
         <>
-          The end of its handler for <TraceLink id={messageId} /> from <Party address={name} />
+          The end of its handler for <TraceLink id={messageId} /> from <Party address={name} />{" "}
+          <CancelMessage address={address} id={messageId} sender={name} />
         </>
       );
     case "reply":

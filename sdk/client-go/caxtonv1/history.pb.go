@@ -157,7 +157,7 @@ type HistoryStep struct {
 	// Id of the message that began the handler.
 	Handler string `protobuf:"bytes,17,opt,name=handler,proto3" json:"handler,omitempty"`
 	// Set if the node itself has started the turn. "import-timers": the code sets its timers after an upgrade, a revert or a
-	// fork. "end-handlers": the code learns that the node has ended open handlers.
+	// fork. "end-handlers": the code learns that the node has ended open handlers. "cancel": the code learns that a message is cancelled.
 	Notice        string `protobuf:"bytes,18,opt,name=notice,proto3" json:"notice,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

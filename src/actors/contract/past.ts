@@ -33,7 +33,7 @@ export interface EffectView {
 }
 
 /** Why the node started a turn without a message: to call the code's `importTimers`, or to notify it that its open handlers were ended. */
-export type StepNotice = "import-timers" | "end-handlers";
+export type StepNotice = "import-timers" | "end-handlers" | "cancel";
 
 export interface StepView {
   readonly kind: "turn" | "failed" | "dead-letter" | "upgrade" | "control";

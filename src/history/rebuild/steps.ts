@@ -1,7 +1,7 @@
 /** The steps of an actor, which are the log entries that concern it, and the recovery that extracts them. */
 import type { FailureFields, TurnFields, UpgradeFields } from "../../storage/frame-codec.ts";
 import type { StepNotice } from "../../actors/contract/index.ts";
-import { envelopeFlags, FLAG_CANCEL } from "../../actors/message/index.ts";
+import { envelopeFlags, FLAG_CANCEL, isCancellationNotice } from "../../actors/message/index.ts";
 import {
   type Actor,
   type Control,
@@ -58,6 +58,7 @@ export class StepRecovery extends PartitionRecovery {
     if (actor?.address !== this.watched) return undefined;
     const message = pending.bytes.subarray(pending.offset, pending.offset + pending.length);
     const root = actor.handlers.get(pending.rootSeq)?.root.envelope ?? message;
+    if (isCancellationNotice(message, 0)) return { message, root, notice: "cancel" };
     if ((envelopeFlags(message, 0) & FLAG_CANCEL) === 0)
       return { message, root, notice: undefined };
     const followsImport = this.#importedAt.get(actor) === actor.turnsTotal;

@@ -134,7 +134,7 @@ export interface HistoryStep {
   handler: string;
   /**
    * Set if the node itself has started the turn. "import-timers": the code sets its timers after an upgrade, a revert or a
-   * fork. "end-handlers": the code learns that the node has ended open handlers.
+   * fork. "end-handlers": the code learns that the node has ended open handlers. "cancel": the code learns that a message is cancelled.
    */
   notice: string;
 }
