@@ -70,6 +70,8 @@ export interface CancelInput {
   readonly sender?: string | undefined;
   /** True if the sender itself cancels. The message is then refused if it arrives later. */
   readonly isOwn?: boolean;
+  /** True if `id` is not the message's id, but that of a route's request: the id of its stream, or its header `caxton-request-id`. */
+  readonly isOfRoute?: boolean;
 }
 
 /**

@@ -123,10 +123,12 @@ export {
   type SocketEvent,
 } from "./socket-headers.ts";
 export {
+  CANCELLED_HEADER,
   HTTP_STATUS,
   INTERRUPTED_HEADER,
   isServerError,
   LENGTH_HEADER,
+  REQUEST_ID_HEADER,
   RESUME_HEADER,
   SOCKET_PREFIX,
   STATUS_HEADER,

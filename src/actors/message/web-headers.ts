@@ -24,3 +24,7 @@ export const RESUME_HEADER = "http-resume";
 export const STREAM_STATUS_HEADER = "http-stream-status";
 /** Header of an empty part that the node writes when it ends the handler of a stream, such as for a deployment. */
 export const INTERRUPTED_HEADER = "http-stream-interrupted";
+/** Header of the empty part with which an SDK ends the stream of a cancelled handler. */
+export const CANCELLED_HEADER = "http-stream-cancelled";
+/** Header of a request: an id of the caller's choice, by which it can cancel the request before it has a response. */
+export const REQUEST_ID_HEADER = "caxton-request-id";

@@ -1,7 +1,15 @@
 /** Finds the message that a cancellation means among an actor's open handlers and its mail in memory. */
 import type { CancelInput } from "../../contract/messages.ts";
-import { FLAG_CLIENT, FLAG_WANTS_REPLY } from "../../message/envelope-codes.ts";
-import { AT_CORRELATION, envelopeFlags, envelopeParts, senderOf } from "../../message/envelope.ts";
+import { FLAG_CLIENT, FLAG_WANTS_REPLY, TAG_REPLY_WITH } from "../../message/envelope-codes.ts";
+import {
+  AT_CORRELATION,
+  envelopeFlags,
+  envelopeParts,
+  findExtension,
+  findHeader,
+  senderOf,
+} from "../../message/envelope.ts";
+import { REQUEST_ID_HEADER } from "../../message/web-headers.ts";
 import type { Actor, Handler } from "../state/actor.ts";
 import type { PendingMessage } from "../state/pending-message.ts";
 
@@ -13,11 +21,16 @@ export type Target = { readonly seq: number; readonly sender: string } & (
   | { readonly handler?: undefined; readonly message: PendingMessage }
 );
 
-export function byId({ id, sender }: CancelInput): Matcher {
+export function byId({ id, sender, isOfRoute }: CancelInput): Matcher {
   const [idBytes, senderBytes] = [Buffer.from(id), Buffer.from(sender ?? "")];
   return (bytes, offset) => {
     const parts = envelopeParts(bytes, offset);
-    if (idBytes.compare(bytes, parts.id, parts.sender) !== 0) return false;
+    const hasId =
+      isOfRoute === true
+        ? findExtension(bytes, parts.extensions, parts.content, TAG_REPLY_WITH)?.equals(idBytes) ===
+            true || findHeader(bytes, offset, REQUEST_ID_HEADER) === id
+        : idBytes.compare(bytes, parts.id, parts.sender) === 0;
+    if (!hasId) return false;
     return sender === undefined || senderBytes.compare(bytes, parts.sender, parts.receiver) === 0;
   };
 }
