@@ -3,7 +3,7 @@ import { isUtf8 } from "node:buffer";
 import { type ExactNumber, parseExactly } from "../src/base/exact-json.ts";
 
 const ENUM_PREFIX =
-  /^(ACTOR_ORDER|ACTOR_STATUS|AGENT_STATUS|DEPLOY_STAGE_NAME|FLAG_VERDICT|HISTORY_STEP_KIND|LOG_LEVEL|OUTDATED_REASON|REHEARSAL_FINDING_KIND|SUPERVISOR_NODE_KIND|TRACE_EFFECT_KIND|TRACE_EVENT_KIND)_/;
+  /^(ACTOR_ORDER|ACTOR_STATUS|AGENT_STATUS|CANCEL_OUTCOME|DEPLOY_STAGE_NAME|FLAG_VERDICT|HISTORY_STEP_KIND|LOG_LEVEL|OUTDATED_REASON|REHEARSAL_FINDING_KIND|SUPERVISOR_NODE_KIND|TRACE_EFFECT_KIND|TRACE_EVENT_KIND|WAIT_KIND)_/;
 
 type Plain = string | number | ExactNumber | boolean | null | Plain[] | { [key: string]: Plain };
 
@@ -12,6 +12,7 @@ const ENUM_FIELDS = new Set([
   "kind",
   "level",
   "order",
+  "outcome",
   "stage",
   "status",
   "verdict",

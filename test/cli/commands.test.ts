@@ -158,6 +158,9 @@ describe("with an agent", () => {
     await expect
       .poll(async () => (await caxton("actor", "history", to)).stdout)
       .toContain("the code learns that its message is cancelled");
+    expect((await caxton("message", "trace", "--message", "runs")).stdout).toContain(
+      `cancel of ${to}: the message was cancelled`,
+    );
     await caxton("agent", "delete", "sleeper", "--yes");
   });
 

@@ -45,7 +45,7 @@ export function CancelMessage({
   const run = async (): Promise<string> => {
     const body = { receiver: address, id, sender };
     const { outcome } = await call<CancelMessageResponse>("messages:cancel", { body });
-    return outcome === "not_found" ? `${id} has already ended.` : `Cancelled ${id}.`;
+    return outcome === "not-found" ? `${id} has already ended.` : `Cancelled ${id}.`;
   };
   return (
     <Action

@@ -59,6 +59,7 @@ export {
 } from "./effects.ts";
 export {
   FLAG_CANCEL,
+  NOTICE_CORRELATION,
   SHIELD_HEADER,
   FLAG_CLIENT,
   FLAG_FAILURE,

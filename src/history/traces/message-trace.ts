@@ -38,6 +38,8 @@ import {
   findExtension,
   findHeader,
   FLAG_REPLY,
+  isCancellationNotice,
+  NOTICE_CORRELATION,
   idOf,
   isPart,
   isStub,
@@ -122,7 +124,9 @@ export class MessageTrace {
       const settlesEvent =
         source === SOURCE_CLIENT && (envelopeFlags(frame, offset) & FLAG_REPLY) !== 0;
       const key = isOwn || settlesEvent ? ownKey(frame, offset) : idOf(frame, offset);
-      this.arrive(frame, offset, key);
+      const isNotice = isCancellationNotice(frame, offset);
+      // The id of a notice is the number of its handler.
+      this.arrive(frame, offset, isNotice ? `${key} ${idOf(frame, offset)}` : key);
     },
     turn: (turn, frame, from, to) => {
       this.turn(turn, frame, from, to);
@@ -171,12 +175,14 @@ export class MessageTrace {
 
   private handled(
     base: ReturnType<MessageTrace["eventBase"]>,
-    { open }: TurnFields,
+    { open, rootSeq, consumedSeq }: TurnFields,
     frame: Buffer,
     from: number,
     to: number,
   ): void {
     const { messageId: cause, receiver } = base;
+    if (open && rootSeq === 0)
+      this.causes.set(`${receiver} ${NOTICE_CORRELATION} ${consumedSeq}`, cause);
     const effects: TracedEffect[] = [];
     for (const at of effectOffsets(frame, from, to)) {
       const effect = tracedEffect(frame, at);
