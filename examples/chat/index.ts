@@ -42,13 +42,15 @@ function answer(question: string, ctx: Context): Response {
       const send = (event: object): void =>
         stream.enqueue(new TextEncoder().encode(`data: ${JSON.stringify(event)}\n\n`));
       try {
-        messages.push({ role: "assistant", content: await generate(send, ctx) });
+        const content = await generate(send, ctx);
+        if (content !== "") messages.push({ role: "assistant", content });
       } catch (error) {
         ctx.log.error(error);
         send({ error: "The model has failed. 'caxton agent logs' says why." });
       } finally {
         answering = undefined;
-        stream.close();
+        // A cancellation has closed the stream already.
+        if (!ctx.signal.aborted) stream.close();
       }
     },
   });
@@ -65,6 +67,8 @@ async function generate(send: (event: object) => void, ctx: Context): Promise<st
       }
       return content;
     } catch (error) {
+      // The user has pressed Stop, and the node has closed the connection to the model. The words so far are the answer.
+      if (ctx.signal.aborted) return content;
       // A crash has cut the connection to the model, which can only begin again.
       if (!isInterrupted(error) || attempt === ATTEMPTS_MAX) throw error;
       send({ restart: true });

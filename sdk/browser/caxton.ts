@@ -1,5 +1,5 @@
 /**
- * Connects a page, or a program on Node.js, to a room, and keeps it connected. The guide is docs/agents/rooms.md. The node serves this file
+ * Connects a page, or a program on Node.js, to a room, and keeps it connected. Also cancels requests to routes. The guide is docs/agents/rooms.md. The node serves this file
  * at /agents/caxton.js, so it imports only sdk/content.
  *
  * 1. Each message of the actor reaches `onmessage` once and in order, until `onreset` or `onclose`.
@@ -29,6 +29,9 @@ export interface RoomOptions {
   /** The class to connect with, where there is no global one. */
   readonly WebSocket?: typeof WebSocket | undefined;
 }
+
+/** `not-found`: the request has ended, has not arrived yet, or is another user's. */
+export type CancelOutcome = "removed" | "stopping" | "not-found";
 
 const RETRY_MS_MIN = 100;
 const RETRY_MS_MAX = 5000;
@@ -62,6 +65,33 @@ interface Head {
 /** Connects to the route of a room. With a list, the URLs are tried in turn. A page may give a path. */
 export function connect(urls: string | readonly string[], options: RoomOptions = {}): Room {
   return new Room(urls, options);
+}
+
+/**
+ * Cancels the caller's own request to a route. `id` is the header `caxton-stream` of its response, or the header `caxton-request-id` that
+ * it was sent with. `url` and `init` must lead to the same actor, with the same user; the default method is POST. Rejects with an
+ * error that has the node's `code` if the route refuses the caller.
+ */
+export async function cancel(
+  url: string | URL,
+  id: string,
+  init: RequestInit = {},
+): Promise<CancelOutcome> {
+  const headers = new Headers(init.headers);
+  headers.set("caxton-cancel-request", id);
+  // A cache must not answer a GET in place of the node.
+  const options = { method: "POST", ...init, headers, body: null, cache: "no-store" } as const;
+  const response = await fetch(url, options);
+  const answer: unknown = await response.json().catch(() => ({}));
+  const { outcome, code, detail } = answer as {
+    outcome?: CancelOutcome;
+    code?: string;
+    detail?: string;
+  };
+  if (outcome !== undefined) return outcome;
+  throw Object.assign(new Error(detail ?? `The cancellation got the status ${response.status}.`), {
+    code,
+  });
 }
 
 export class Room {

@@ -29,7 +29,7 @@ export interface Access {
   readonly isPartEnough?: boolean | undefined;
   /** Words for the resource in a refusal, if the request does not name it and the caller must not learn it. */
   readonly shownAs?: string | undefined;
-  /** True for a message that only an actor which waits for it accepts. No rate counts it, or forged ones would use the rates up. */
+  /** True for a message that only an actor which waits for it accepts, and for a cancellation. No rate counts it, or forged ones would use the rates up. */
   readonly isAwaited?: boolean | undefined;
   /** See AuditedAccess. */
   readonly detail?: string | undefined;

@@ -7,6 +7,8 @@ import { json } from "node:stream/consumers";
 export interface ModelCall {
   readonly messages: readonly { readonly role: string; readonly content: unknown }[];
   readonly authorization: string | undefined;
+  /** Resolves when the connection is closed, by either side. */
+  readonly closed: Promise<unknown>;
   say(words: string): void;
   end(): void;
   /** Breaks the connection in the middle of the answer. */
@@ -34,6 +36,7 @@ export async function startPacedModel(): Promise<PacedModel> {
       events.emit("call", {
         messages: (body as ModelCall).messages,
         authorization: request.headers.authorization,
+        closed: new Promise((resolve) => response.once("close", resolve)),
         say: (content) => send({ delta: { content } }),
         breakOff: () => void response.destroy(),
         end() {

@@ -7,8 +7,9 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { cancel } from "../../sdk/browser/caxton.ts";
 import { runCommand } from "./command-line.ts";
-import { startPacedModel } from "./paced-model.ts";
+import { type PacedModel, startPacedModel } from "./paced-model.ts";
 import { LAUNCHER, type ServerProcess, startServerProcess } from "./server.ts";
 
 const TEMPLATES = ["chat", "room", "webhook", "workflow"];
@@ -98,6 +99,7 @@ async function chatWithModel(): Promise<void> {
     again.say("Hello");
     again.end();
   }
+  await stopAnswer(`${agent}/chats/b`, model);
   model.close();
   expect(events).toEqual([{ text: "Hel" }, { restart: true }, { text: "Hello" }]);
   // A new version has the new page, and the old messages.
@@ -106,6 +108,28 @@ async function chatWithModel(): Promise<void> {
   expect(await (await fetch(`${agent}/`)).text()).toBe("<title>Edited</title>");
   expect(await (await fetch(`${agent}/chats/a/messages`)).json()).toMatchObject({
     messages: [{ content: "Grüß dich" }, { content: "Hello" }],
+  });
+}
+
+async function stopAnswer(chat: string, model: PacedModel): Promise<void> {
+  const asked = fetch(`${chat}/messages`, { method: "POST", body: "Count." });
+  const call = await model.next();
+  call.say("One");
+  const { headers, body } = await asked;
+  const id = headers.get("caxton-stream")!;
+  let text = "";
+  for await (const part of body!.pipeThrough(new TextDecoderStream())) {
+    text += part;
+    if (part.includes("One")) expect(await cancel(`${chat}/messages`, id)).toBe("stopping");
+  }
+  await call.closed;
+  expect(text).toMatch(/"One"[^]*event: cancelled/);
+  expect(await (await fetch(`${chat}/answer`, { headers: { "last-event-id": id } })).text()).toBe(
+    text,
+  );
+  expect(await (await fetch(`${chat}/messages`)).json()).toMatchObject({
+    messages: [{ content: "Count." }, { role: "assistant", content: "One" }],
+    isAnswering: false,
   });
 }
 

@@ -1,5 +1,5 @@
 /** Pages of agents in a real browser, on three nodes. */
-import { cpSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { type AddressInfo, connect as connectTcp, createServer } from "node:net";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
@@ -137,6 +137,35 @@ test("the page of the template chat continues after a reload, and shows markup a
   await page.getByText("That was").waitFor();
   await page.reload();
   await shown(page, "main p").toEqual([MARKUP, expect.stringMatching(/^That was .* I go on\.$/)]);
+  await expect.poll(() => page.isEnabled("button")).toBe(true);
+});
+
+test("the chat's stop button closes the model's connection after a reload, and the words so far stay", async () => {
+  const folder = temporaryFolder();
+  cpSync(join(ROOT, "examples/chat"), folder, { recursive: true });
+  const manifest = readFileSync(join(folder, "agent.yaml"), "utf8").replace(
+    "name: chat",
+    "name: stopped",
+  );
+  const config = `  config: { url: "${model.origin}", model: any }\n  egress: [{ host: "${model.origin}", methods: [POST] }]\n`;
+  writeFileSync(join(folder, "agent.yaml"), manifest + config);
+  await deploy("stopped", folder);
+  const page = await open(urlOf("stopped", portOf("c")));
+  await page.fill("input", "Count.");
+  await page.click("button");
+  const call = await model.next();
+  call.say("One ");
+  await shown(page, "main p").toEqual(["Count.", "One "]);
+  await page.reload();
+  call.say("two");
+  await shown(page, "main p").toEqual(["Count.", "One two"]);
+  const stop = page.getByRole("button", { name: "Stop" });
+  await stop.click();
+  await call.closed;
+  await stop.waitFor({ state: "hidden" });
+  expect(await page.locator("output").textContent()).toBe("");
+  await page.reload();
+  await shown(page, "main p").toEqual(["Count.", "One two"]);
   await expect.poll(() => page.isEnabled("button")).toBe(true);
 });
 

@@ -33,6 +33,7 @@ export async function onSocketMessage(socket, message, ctx) {
   else if (text === "kick") { socket.send("bye"); socket.close(4001, "kicked"); }
   else if (text === "kick destroy") { socket.send("bye"); socket.close(4001, "kicked"); ctx.destroy(); }
   else if (text === "destroy") ctx.destroy();
+  else if (text === "hang") await ctx.sleep(600_000);
   else if (text === "wait") await ctx.sleep(300);
   else if (text.startsWith("order")) {
     if (text.endsWith("late")) await ctx.sleep(1);

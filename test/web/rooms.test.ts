@@ -581,3 +581,19 @@ test("refuses a manifest whose WebSockets can't work", async () => {
     findings: places.map((place) => ({ at: `spec.http.${place}` })),
   });
 });
+
+test("an operator cancels the handler of a socket's message, and the socket goes on", async () => {
+  const address = "default/room/cancelled";
+  const member = new Member(urlOf("room/rooms/cancelled"));
+  await member.room.send("hang");
+  await member.room.send("say next");
+  const handler = async () =>
+    (await client.actors.getActor({ address })).waits.find(
+      ({ kind }) => kind === "WAIT_KIND_HANDLER",
+    );
+  await expect.poll(handler).toBeDefined();
+  const { messageId: id, name: sender } = (await handler())!;
+  await client.messages.cancelMessage({ receiver: address, id, sender });
+  await expect.poll(() => member.got).toContain("say next");
+  expect([member.opens, member.closed]).toEqual([1, undefined]);
+});

@@ -14,6 +14,7 @@ export async function onMessage(message, ctx) {
     const start = (body) => body.enqueue(new TextEncoder().encode("first"));
     return new Response(new ReadableStream({ start, pull: (body) => ctx.sleep(20_000).then(() => body.close()) }));
   }
+  if (query.has("wait")) await ctx.sleep(600_000);
   if (query.has("page")) return ctx.reply("<title>page</title>", { contentType: "text/html" });
   if (headers.topic !== undefined) ctx.state.put("published", JSON.stringify(headers));
   const seen = { actor: message.receiver, sender, headers, user: ctx.user, turns: ++turns };

@@ -2,6 +2,7 @@
 import { jetstream } from "@nats-io/jetstream";
 import { connect, headers } from "@nats-io/transport-node";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { cancel } from "../../sdk/browser/caxton.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { issuersSetting, startProvider, type TestProvider } from "../support/oidc.ts";
 import { startServerProcess } from "../support/server.ts";
@@ -37,6 +38,7 @@ beforeAll(async () => {
   await until(async () => (await admin.node.getVersion({})).clusterVersion >= 5);
   const http = [
     { path: "/me", users: ["default"], key: "{user}" },
+    { path: "/shared", users: ["default"], key: "shared" },
     { path: "/staff", key: "ada" },
   ];
   await deployMirror(admin, "shop/web", { http, subscribe: ["shop.news"] });
@@ -81,6 +83,28 @@ test("a route takes the users of the issuers that it names, and gives them nothi
   for (const other of [await partners.mint({ sub: "ada" }), expired, OPERATOR_TOKEN]) {
     expect((await call(`POST ${BASE}/me`, other)).status).toBe(401);
   }
+});
+
+test("a user cancels only their own requests, also while the actor is busy with one", async () => {
+  const [ada, bob] = await Promise.all([staff.mint({ sub: "ada" }), staff.mint({ sub: "bob" })]);
+  const { restPort } = cluster.node("b").server;
+  const ask = (token: string, id: string) =>
+    callAt(restPort, `POST ${BASE}/shared?wait`, { ...bearer(token), "caxton-request-id": id });
+  const url = `http://127.0.0.1:${cluster.node("a").server.restPort}${BASE}/shared`;
+  const stop = (token: string, id: string) => cancel(url, id, { headers: bearer(token) });
+  const actor = () => callers.admin.actors.getActor({ address: "shop/web/shared" });
+  const [running, waiting] = [crypto.randomUUID(), crypto.randomUUID()];
+  const asked = [ask(ada, running)];
+  await expect.poll(async () => (await actor()).waits).not.toEqual([]);
+  asked.push(ask(bob, waiting));
+  await expect.poll(async () => (await actor()).actor!.mailboxMessages).toBe(1);
+  expect([await stop(bob, running), await stop(ada, waiting)]).toEqual(["not-found", "not-found"]);
+  await expect(cancel(url, running)).rejects.toMatchObject({ code: "UNAUTHENTICATED" });
+  expect([await stop(bob, waiting), await stop(ada, running)]).toEqual(["removed", "stopping"]);
+  for (const { status, json } of await Promise.all(asked))
+    expect([status, json.code]).toEqual([409, "MESSAGE_CANCELLED"]);
+  expect((await ask(ada, "short")).json.code).toBe("INVALID_ARGUMENT");
+  await expect(stop(ada, "")).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
 });
 
 test("a login with a grant for keys can't make a token under another name", async () => {

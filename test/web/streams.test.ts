@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { get, type IncomingMessage } from "node:http";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { cancel as cancelRequest } from "../../sdk/browser/caxton.ts";
 import { partitionOfReceiver } from "../../src/actors/message/address.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { runCommand } from "../support/command-line.ts";
@@ -37,6 +38,10 @@ export default {
       await ctx.sleep(0);
       if (text === "end") controller.close();
       else if (text === "fail") controller.error(new Error("a secret of the agent"));
+      else if (text === "book") {
+        controller.enqueue(new TextEncoder().encode("booked"));
+        try { await ctx.sleep(600_000); } finally { await ctx.sleep(50); opened--; }
+      }
       else if (text === "trap") for (;;);
       else if (text === "much") controller.enqueue(new Uint8Array(2_000_000).fill(65));
       else controller.enqueue(new TextEncoder().encode(text));
@@ -67,7 +72,9 @@ const SPEC = JSON.stringify({
     route("/{key}/brief", { streamMs: 1000 }),
     route("/{key}/feed", { endsWithCaller: true, requestsMax: 1 }),
     route("/{key}/single", { requestsMax: 1 }),
-    route("/{key}/only", { requestsMax: 1 }),
+    ...["only", "events", "chat", "text"].map((name) =>
+      route(`/{key}/${name}`, { requestsMax: 1 }),
+    ),
     route("/{key}/hook", { idHeader: "x-id" }),
     route("/{key}/private", { public: false }),
     route("/{key}/{action}"),
@@ -151,6 +158,41 @@ describe("on one node", () => {
     const third = await open(node, "again/open", { "last-event-id": lastId(rest) });
     expect(third.response.statusCode).toBe(204);
     expect(await (await fetch(urlOf(node, "again/opened"))).json()).toBe(1);
+  });
+
+  test.for([
+    ["events", "", /^data: a\n\nevent: cancelled\ndata: {"code":"MESSAGE_CANCELLED"}\n\n$/],
+    ["chat", "?chat", /^data: a\n\nevent: cancelled\ndata: {"type":"abort"}\n\n$/],
+    ["text", "?type=text/plain", /^data: a\n\nBROKEN$/],
+  ] as const)(
+    "all readers of a cancelled stream get its %s and its end",
+    async ([kind, query, whole]) => {
+      const key = `cancelled-${kind}`;
+      const first = await open(node, `${key}/${kind}${query}`);
+      await order(node, key, event("a"));
+      const early = await open(node, `${key}/resume`);
+      await early.until("data: a");
+      const id = first.response.headers["caxton-stream"] as string;
+      expect(await cancelRequest(urlOf(node, "another/open"), id)).toBe("not-found");
+      // The route has no space for another request.
+      expect(await cancelRequest(urlOf(node, `${key}/${kind}`), id)).toBe("stopping");
+      for (const { until } of [first, early, await open(node, `${key}/resume`)])
+        expect(withoutIds(await until())).toMatch(whole);
+      const seen = kind === "text" ? `${id}.${event("a").length}` : lastId(await first.until());
+      const headers = { "last-event-id": seen, accept: "text/event-stream" };
+      const after = await open(node, `${key}/open`, headers);
+      expect(after.response.statusCode).toBe(409);
+      expect(await after.until()).toContain("MESSAGE_CANCELLED");
+      expect(await cancelRequest(urlOf(node, `${key}/open`), id)).toBe("not-found");
+    },
+  );
+
+  test("the source of a cancelled stream finishes its compensation", async () => {
+    const { response, until } = await open(node, "undone/open");
+    await order(node, "undone", "book");
+    await until("booked");
+    await cancelRequest(urlOf(node, "undone/open"), response.headers["caxton-stream"] as string);
+    await expect.poll(async () => (await fetch(urlOf(node, "undone/opened"))).json()).toBe(0);
   });
 
   test("the stream of a deleted actor ends with an error, and can't be resumed", async () => {

@@ -47,24 +47,26 @@ def answer(question: str, ctx: Context) -> Response:
 
 async def generate(ctx: Context) -> AsyncIterator[str]:
     global answering
+    content = ""
     try:
         for attempt in range(1, ATTEMPTS_MAX + 1):
-            content = ""
             try:
                 async for text in words_of(messages, ctx):
                     content += text
                     yield event(text=text)
             except Exception as error:
+                content = ""
                 # A crash has cut the connection to the model, which can only begin again.
                 if is_interrupted(error) and attempt < ATTEMPTS_MAX:
                     yield event(restart=True)
                     continue
                 ctx.log.exception("the model has failed")
                 yield event(error="The model has failed. 'caxton agent logs' says why.")
-            else:
-                messages.append({"role": "assistant", "content": content})
             return
     finally:
+        # Also runs when the user has pressed Stop. The words so far are the answer then.
+        if content:
+            messages.append({"role": "assistant", "content": content})
         answering = None
 
 

@@ -13,6 +13,7 @@ import { type ApiContext, nodeIsStopping, type RequestRecord } from "../request.
 import { receive } from "../rest/request-body.ts";
 import { admitToRoute, routeCallOf } from "./admit-to-route.ts";
 import { RouteAsker } from "./ask-route.ts";
+import { cancelRequest } from "./cancel-request.ts";
 import { type AgentUrl, findRoute, type RouteTarget } from "./find-route.ts";
 import { bodyLimitOf } from "./large-bodies.ts";
 import { headerOf } from "./request-message.ts";
@@ -51,7 +52,8 @@ export class AgentRoutes {
       };
       return api.pipeline.refuse(access, admitted.call, error);
     });
-    const answer = await this.#asker.answer(target, routeCallOf(api, admitted, body));
+    const call = routeCallOf(api, admitted, body);
+    const answer = await (cancelRequest(api, call) ?? this.#asker.answer(target, call));
     return request.method === "HEAD" && "body" in answer ? answerToHead(answer) : answer;
   }
 

@@ -33,7 +33,7 @@ async function compile(): Promise<string> {
       // Ignores the tsconfig.json of any folder around the installation.
       tsconfigRaw: {},
     });
-    return `${text}export const { connect, Room } = caxton;\n`;
+    return `${text}export const { cancel, connect, Room } = caxton;\n`;
   } catch (error) {
     script = undefined;
     throw error;

@@ -67,6 +67,15 @@ export async function sendStream(
     response.end();
   } catch (thrown) {
     const error = asCaxtonError(thrown);
+    // Other bodies have no way to say that they are incomplete, except a broken connection.
+    if (error.code === "MESSAGE_CANCELLED" && ids?.isBetweenEvents === true) {
+      const last = Buffer.from(
+        jsonEvent("cancelled", isChat(answer) ? { type: "abort" } : { code: error.code }),
+      );
+      // With an id, an EventSource that reconnects is refused, and does not start the work again.
+      response.end(reader.isResumable ? ids.add(last) : last);
+      return;
+    }
     const problem = problemOf(afterEffect(publicError(error)), call.origin.traceId);
     const last = ids?.isBetweenEvents === true ? errorEvent(problem, answer) : "";
     await withTimeout(LAST_READ_MS, new Promise((sent) => response.write(last, sent)));
@@ -81,9 +90,12 @@ export async function sendStream(
 }
 
 /** The chat clients of the AI SDK ignore the names of events, and refuse data of another form. */
-function errorEvent(problem: Problem, { headers }: ResponseHead): string {
-  const isChat = "x-vercel-ai-ui-message-stream" in headers;
-  const data = isChat
+function isChat({ headers }: ResponseHead): boolean {
+  return "x-vercel-ai-ui-message-stream" in headers;
+}
+
+function errorEvent(problem: Problem, head: ResponseHead): string {
+  const data = isChat(head)
     ? { type: "error", errorText: `${problem.code}: ${problem.detail}` }
     : problem;
   return jsonEvent("error", data);

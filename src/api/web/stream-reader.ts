@@ -7,6 +7,7 @@
 import { crc32 } from "node:zlib";
 import type { Following, Output, OutputOperations } from "../../actors/contract/index.ts";
 import {
+  CANCELLED_HEADER,
   INTERRUPTED_HEADER,
   type Message,
   RESUME_HEADER,
@@ -187,6 +188,10 @@ export class StreamReader {
       this.#finish(isExpired ? new CaxtonError("STREAM_EXPIRED") : undefined);
       return;
     }
+    if (message.headers[CANCELLED_HEADER] !== undefined) {
+      this.#finish(new CaxtonError("MESSAGE_CANCELLED"));
+      return;
+    }
     if (message.headers[INTERRUPTED_HEADER] !== undefined) {
       this.#isInterrupted = true;
       return;
@@ -242,7 +247,9 @@ function isLost({ code }: CaxtonError): boolean {
   return ERRORS[code].grpc === "UNAVAILABLE";
 }
 
-/** Returns true if the agent's code has run and failed. */
+/** Returns true if the agent's code has run and failed, or may have run before a cancellation. */
 function isOfHandler({ code }: CaxtonError): boolean {
-  return ERRORS[code].grpc === "ABORTED" && ERRORS[code].http === 422;
+  return (
+    code === "MESSAGE_CANCELLED" || (ERRORS[code].grpc === "ABORTED" && ERRORS[code].http === 422)
+  );
 }

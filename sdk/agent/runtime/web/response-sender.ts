@@ -5,6 +5,7 @@
  * 1. Chunks leave at the end of the turn in which they appear, joined to few parts. The first part has the head.
  * 2. All responses of an actor share the turn's budget. A response that finds it used up continues in a turn of its own.
  * 3. After the head, a failure is thrown in a turn that does nothing else. That turn is not retried, and undoes nothing.
+ * 4. A cancellation ends the body with a part that says so, for readers that resume later. Its turn takes effect although it throws.
  */
 import { INFORM, REQUEST } from "../../../../src/actors/message/envelope-codes.ts";
 import {
@@ -108,7 +109,10 @@ export class ResponseSender {
     if (this.#hasHead) this.#flush();
     if (this.#leftAsk !== undefined) tellNode(this.#handler, `DELETE ${CALL_URL}/${this.#leftAsk}`);
     if (ending !== undefined && "error" in ending) {
-      if (this.#hasHead) await this.#nextTurn();
+      if (this.#hasHead && this.#handler.cancellation !== undefined) {
+        const options = { performative: PART, headers: { "http-stream-cancelled": "yes" } };
+        write(this.#handler, draftOf("", INFORM, options));
+      } else if (this.#hasHead) await this.#nextTurn();
       throw ending.error;
     }
     if (!this.#hasHead) this.#reply(joined(this.#chunks), this.#head);

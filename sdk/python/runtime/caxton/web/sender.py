@@ -86,9 +86,11 @@ class Sender:
             await produce()
         except asyncio.CancelledError:
             if not self._has_expired or self._task.uncancel() > 0:
+                self._mark_if_cancelled()
                 self._stop()
                 raise
         except Exception:
+            self._mark_if_cancelled()
             if self.status is not None and self._is_streamed and not self.ended.is_set():
                 self.flush()
                 self._stop()
@@ -162,6 +164,14 @@ class Sender:
                 fields["http-stream-status"] = str(int(self.status))
             handlers.reply(self._handler, b"", {"headers": fields})
         self._stop()
+
+    def _mark_if_cancelled(self) -> None:
+        """Ends the stream of a cancelled handler with a part that says so, for readers that resume later."""
+        is_open = self._is_streamed and self.status is not None and not self.ended.is_set()
+        if is_open and self._handler.is_cancelled and not self._handler.failed:
+            self.flush()
+            self._write_part({"headers": {"http-stream-cancelled": "yes"}})
+            self._stop()
 
     def _stop(self) -> None:
         self._buffer.clear()

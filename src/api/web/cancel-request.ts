@@ -1,0 +1,40 @@
+/** Lets the caller of a route cancel its own request. The node answers, because the actor may be busy with that request. */
+import { REQUEST_ID_HEADER } from "../../actors/message/index.ts";
+import type { ApiContext } from "../request.ts";
+import { refusal } from "../service/validate.ts";
+import type { RouteCall } from "./admit-to-route.ts";
+import type { AgentAnswer } from "./response-head.ts";
+
+const CANCEL_HEADER = "caxton-cancel-request";
+/** Anonymous callers all have the same name, so only an id that is hard to guess keeps their requests apart. */
+const ID = /^[\w.-]{16,128}$/;
+
+/** Returns undefined if the request is no cancellation. Throws INVALID_ARGUMENT if it has an invalid id in either header. */
+export function cancelRequest(
+  api: ApiContext,
+  { access, call, message: { receiver, client, headers } }: RouteCall,
+): Promise<AgentAnswer> | undefined {
+  for (const name of [REQUEST_ID_HEADER, CANCEL_HEADER]) {
+    const given = headers?.[name];
+    if (given === undefined || ID.test(given)) continue;
+    const message = "must be 16 to 128 letters, digits, dots, hyphens or underscores";
+    throw refusal({ at: `header ${name}`, message });
+  }
+  const id = headers?.[CANCEL_HEADER];
+  if (id === undefined) return undefined;
+  // Neither a rate limit nor requestsMax may keep a caller from stopping its work.
+  return api.pipeline.run({ ...access, isAwaited: true }, call, async () => {
+    const cancelling = api.kernel.messages.cancel({
+      receiver,
+      id,
+      sender: client,
+      isOfRoute: true,
+    });
+    const outcome = await api.openCalls.untilStopped(cancelling);
+    return {
+      status: 200,
+      headers: { "content-type": "application/json", "cache-control": "no-store" },
+      body: Buffer.from(JSON.stringify({ outcome })),
+    };
+  });
+}
