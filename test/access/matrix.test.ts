@@ -47,7 +47,7 @@ const OTHER_WAYS: [name: string, path: string, body: object | undefined, row: Ro
     `A2A ${method}`,
     "/a2a/pay/ledger",
     rpc(method, { id: taskId }),
-    { ...SEND, fails: expect.stringMatching(/has ended|can't be stopped/) as string },
+    { ...SEND, fails: expect.stringMatching(/has ended/) as string },
   ]),
 ];
 

@@ -27,6 +27,7 @@ export async function onMessage(message: Message, ctx: Context): Promise<unknown
   if (item === "gold") throw new TerminalError("We have no gold.");
   ctx.write("packing " + item);
   if (item === "odd") return ctx.reply("done", { performative: "part" });
+  if (item === "slow") await ctx.sleep(600_000);
   if (item === "nothing") await ctx.sleep(Infinity);
   // Long enough for a test to kill the node.
   if (item === "desk") await ctx.sleep(1000);
@@ -178,11 +179,51 @@ test("the official A2A client sends messages and follows tasks", async () => {
   const refused = await client.sendMessage(order("carl", "gold"));
   expect(refused).toMatchObject({ status: { state: TaskState.TASK_STATE_REJECTED } });
   await expect(client.cancelTask({ id, tenant: "", metadata: undefined })).rejects.toThrow(
-    "can't be stopped",
+    "has ended",
   );
   const unknown = Buffer.from('["carl","never"]').toString("base64url");
   await expect(client.getTask({ id: unknown, tenant: "" })).rejects.toThrow("no ask with this id");
 });
+
+test("the official A2A client cancels a task, also twice", async () => {
+  const client = await connectA2a();
+  const cancel = (id: string) => client.cancelTask({ id, tenant: "", metadata: undefined });
+  const { id } = (await client.sendMessage(order("dora", "slow", true))) as { id: string };
+  const tasks = [await cancel(id), await cancel(id), await client.getTask({ id, tenant: "" })];
+  for (const task of tasks) expect(task.status?.state).toBe(TaskState.TASK_STATE_CANCELED);
+  const unknown = Buffer.from('["dora","never"]').toString("base64url");
+  await expect(cancel(unknown)).rejects.toThrow("no such task");
+});
+
+test.each(["auto", "legacy"] as const)(
+  "the official client cancels only its own call (%s)",
+  async (mode) => {
+    const library = connectCaxton({ endpoint: node.endpoint });
+    // Both clients give their calls the same request id.
+    const begin = async (customer: string) => {
+      const client = await connect(mode);
+      await client.listTools();
+      const [stop, begun] = [new AbortController(), Promise.withResolvers<unknown>()];
+      const call = { name: "shop_order", arguments: { customer, item: "slow" } };
+      const calling = client.callTool(call, { signal: stop.signal, onprogress: begun.resolve });
+      await Promise.race([begun.promise, calling]);
+      const isOpen = async () =>
+        (await library.actors.getActor({ address: `default/shop/${customer}` })).waits.length > 0;
+      const cancel = async (): Promise<void> => {
+        stop.abort(new Error("stopped"));
+        await expect(calling).rejects.toThrow("stopped");
+        await expect.poll(isOpen).toBe(false);
+        await client.close();
+      };
+      return { isOpen, cancel };
+    };
+    const [first, second] = [await begin(`first-${mode}`), await begin(`second-${mode}`)];
+    await first.cancel();
+    expect(await second.isOpen()).toBe(true);
+    await second.cancel();
+    library.close();
+  },
+);
 
 test("callers that use the same id get only their own parts", async () => {
   const [a2a, mcp] = [await connectA2a(), await connect("auto")];

@@ -5,7 +5,6 @@ import {
   A2AError,
   PushNotificationNotSupportedError,
   RequestMalformedError,
-  TaskNotCancelableError,
   toJsonRpcError,
   UnsupportedOperationError,
   VersionNotSupportedError,
@@ -102,8 +101,7 @@ async function run(
       return undefined;
     }
     case "CancelTask":
-      await Task.withId(exchange, agent, params["id"]).now();
-      throw new TaskNotCancelableError("An actor can't be stopped while it works.");
+      return Task.withId(exchange, agent, params["id"]).cancel();
     case "ListTasks":
     case "GetExtendedAgentCard":
       throw new UnsupportedOperationError(`${method} is not supported.`);

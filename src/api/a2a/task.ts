@@ -2,7 +2,12 @@
  * A task of A2A is an ask, and its context is an actor. The node keeps nothing for a task: its id has the key of the actor
  * and the id of the ask. So any node can answer for it, also after a crash. Like the id of the ask, it holds for one client.
  */
-import { A2AError, RequestMalformedError, TaskNotFoundError } from "@a2a-js/sdk/errors";
+import {
+  A2AError,
+  RequestMalformedError,
+  TaskNotCancelableError,
+  TaskNotFoundError,
+} from "@a2a-js/sdk/errors";
 import type { AskInput } from "../../actors/contract/index.ts";
 import {
   asCaxtonError,
@@ -13,7 +18,12 @@ import {
   retryFactsOf,
 } from "../../base/errors.ts";
 import type { JsonObject } from "../../base/json-object.ts";
-import { type Message, OutgoingMessage } from "../../gen/caxton/v1/message.ts";
+import {
+  CancelMessageRequest,
+  CancelOutcome,
+  type Message,
+  OutgoingMessage,
+} from "../../gen/caxton/v1/message.ts";
 import { actorAt } from "../auth/scope.ts";
 import type { RpcExchange } from "../json-rpc/json-rpc.ts";
 import { askWithParts, CALL_TIMEOUT_MS, type OnPart } from "../service/ask-with-parts.ts";
@@ -22,6 +32,9 @@ import { sendInput } from "../service/message-service.ts";
 import { partOf } from "./contents.ts";
 
 export const WORKING = "TASK_STATE_WORKING";
+const CANCELED = "TASK_STATE_CANCELED";
+/** Time for which a cancellation waits for the handler's compensation. The task is reported as working if that takes longer. */
+const CANCEL_TIMEOUT_MS = 5000;
 /** Time for which a request for a task's state waits for the reply. Without a reply, the task is reported as working. */
 const STATE_TIMEOUT_MS = 500;
 
@@ -90,6 +103,23 @@ export class Task {
     return this.#outcome(this.#ask({ timeoutMs: STATE_TIMEOUT_MS }));
   }
 
+  /** Cancels the caller's own task. A repeat gets the same state. */
+  async cancel(): Promise<TaskState> {
+    const { messages, call } = this.#exchange;
+    const { receiver, id } = this.#message;
+    const { outcome } = await messages
+      .cancelMessage(CancelMessageRequest.create({ receiver, id }), call)
+      .catch((thrown: unknown) => {
+        const error = asCaxtonError(thrown);
+        throw this.#refusalOf(error) ?? new A2AError(detailsOf(error));
+      });
+    if (outcome === CancelOutcome.NOT_FOUND) throw new TaskNotFoundError("There is no such task.");
+    const task = await this.#outcome(this.#ask({ timeoutMs: CANCEL_TIMEOUT_MS }));
+    if (outcome === CancelOutcome.FINISHED && task.status.state !== CANCELED)
+      throw new TaskNotCancelableError("The task has ended.");
+    return task;
+  }
+
   /** Sends the task and its changes to the client until it has ended. */
   async stream(send: SendResult): Promise<void> {
     const names = this.#names;
@@ -151,22 +181,25 @@ export class Task {
    */
   #failed(error: CaxtonError): TaskState {
     const { code, message } = error;
-    const { grpc } = ERRORS[code];
     if (code === "ASK_TIMEOUT") return this.#working();
-    // A2A reports these in HTTP. Once a stream has begun, only an event can.
-    const isRefused = grpc === "PERMISSION_DENIED" || grpc === "UNAUTHENTICATED";
-    if (isRefused && !this.#exchange.response.headersSent) throw error;
-    const { retryable, noEffect } = retryFactsOf(error);
-    const metadata = { code, retryable: String(retryable), noEffect: String(noEffect) };
-    const details = { message, metadata };
-    if (code === "MESSAGE_NOT_FOUND") throw new TaskNotFoundError(details);
-    if (isInvalidRequest(grpc)) {
-      throw new RequestMalformedError(details);
-    }
-    if (isInconclusive(error) || isRefused) throw new A2AError(details);
+    if (code === "MESSAGE_CANCELLED") return this.#state(this.#statusOf(CANCELED));
+    const refusal = this.#refusalOf(error);
+    if (refusal !== undefined) throw refusal;
     const state = code === "AGENT_REFUSED" ? "TASK_STATE_REJECTED" : "TASK_STATE_FAILED";
     const content = Buffer.from(`${code}: ${message}`);
     return this.#state(this.#statusOf(state, { id: code, contentType: "text/plain", content }));
+  }
+
+  /** Returns the error for the client, or undefined if the failure may be the agent's. */
+  #refusalOf(error: CaxtonError): Error | undefined {
+    const { grpc } = ERRORS[error.code];
+    // A2A reports these in HTTP. Once a stream has begun, only an event can.
+    const isRefused = grpc === "PERMISSION_DENIED" || grpc === "UNAUTHENTICATED";
+    if (isRefused && !this.#exchange.response.headersSent) return error;
+    const details = detailsOf(error);
+    if (error.code === "MESSAGE_NOT_FOUND") return new TaskNotFoundError(details);
+    if (isInvalidRequest(grpc)) return new RequestMalformedError(details);
+    return isInconclusive(error) || isRefused ? new A2AError(details) : undefined;
   }
 
   #working(): TaskState {
@@ -189,4 +222,10 @@ export class Task {
     const { taskId, contextId } = this.#names;
     return { id: taskId, contextId, status, ...others };
   }
+}
+
+function detailsOf(error: CaxtonError): { message: string; metadata: Record<string, string> } {
+  const { code, message } = error;
+  const { retryable, noEffect } = retryFactsOf(error);
+  return { message, metadata: { code, retryable: String(retryable), noEffect: String(noEffect) } };
 }

@@ -87,8 +87,13 @@ export interface RpcAnswer {
 
 /**
  * Answers a request, or each request of a batch, with the result of `run`. Errors other than RpcError are thrown.
+ * Notifications go to `notify`.
  */
-export async function answerRpc({ body, request, response }: RpcExchange, run: Run): Promise<void> {
+export async function answerRpc(
+  { body, request, response }: RpcExchange,
+  run: Run,
+  notify?: (notification: RpcRequest) => void,
+): Promise<void> {
   const acceptsStreams = request.headers.accept?.includes("text/event-stream") === true;
   const answer = new RpcResponse(response, acceptsStreams);
   let status = 200;
@@ -107,7 +112,9 @@ export async function answerRpc({ body, request, response }: RpcExchange, run: R
   };
   let requests: RpcRequest[];
   try {
-    requests = parseRpcRequests(body).filter(({ id }) => id !== undefined);
+    const all = parseRpcRequests(body);
+    for (const each of all) if (each.id === undefined) notify?.(each);
+    requests = all.filter(({ id }) => id !== undefined);
   } catch (error) {
     const message = { jsonrpc: "2.0", ...failure(error) };
     answer.end(status, [message], false);

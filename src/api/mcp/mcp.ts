@@ -5,6 +5,7 @@
  * proxies need. Clients of earlier versions begin with `initialize`. The node answers it and remembers nothing, so their
  * next requests may go to any node.
  */
+import { randomUUID } from "node:crypto";
 import { pushAll } from "../../base/collections/long-lists.ts";
 import { VERSION } from "../../base/version.ts";
 import { isObject, type JsonObject } from "../../base/json-object.ts";
@@ -20,8 +21,9 @@ import {
   type RpcRequest,
 } from "../json-rpc/json-rpc.ts";
 import type { OnPart } from "../service/ask-with-parts.ts";
+import { byDisconnect, byNotification, notifyCancelled, SESSION_HEADER } from "./cancellation.ts";
 import { checkHeaders, mirroredArguments, type MirroredValue } from "./headers.ts";
-import { callTool, findTool, listTools } from "./tools.ts";
+import { callTool, chosenIdOf, findTool, listTools } from "./tools.ts";
 
 const UNSUPPORTED_VERSION = -32_022;
 
@@ -46,24 +48,30 @@ export function mcpEndpoint({ pathname }: URL): RpcEndpoint | undefined {
   if (match === null) return undefined;
   const namespace = match[1] ?? "default";
   const answer = (exchange: RpcExchange): Promise<void> =>
-    answerRpc(exchange, async (request, client) => {
-      const isCurrent = checkRequest(exchange, namespace, request);
-      const result = await resultOf(exchange, namespace, request, client, isCurrent);
-      // Clients of earlier versions refuse unknown fields in some results.
-      if (!isCurrent) return result;
-      const meta = {
-        ...(result["_meta"] as JsonObject | undefined),
-        [`${META}serverInfo`]: SERVER,
-      };
-      return { resultType: "complete", ...result, _meta: meta };
-    });
+    answerRpc(
+      exchange,
+      async (request, client) => {
+        const isCurrent = checkRequest(exchange, namespace, request);
+        const result = await resultOf(exchange, namespace, request, client, isCurrent);
+        // Clients of earlier versions refuse unknown fields in some results.
+        if (!isCurrent) return result;
+        const meta = {
+          ...(result["_meta"] as JsonObject | undefined),
+          [`${META}serverInfo`]: SERVER,
+        };
+        return { resultType: "complete", ...result, _meta: meta };
+      },
+      ({ method, params }) => {
+        if (method === "notifications/cancelled") notifyCancelled(exchange, params["requestId"]);
+      },
+    );
   return { name: "Mcp", protocol: "mcp", verb: "POST", answer };
 }
 
 async function resultOf(
   exchange: RpcExchange,
   namespace: string,
-  { method, params }: RpcRequest,
+  { id, method, params }: RpcRequest,
   answer: RpcAnswer,
   isCurrent: boolean,
 ): Promise<JsonObject> {
@@ -72,6 +80,8 @@ async function resultOf(
       const asked = params["protocolVersion"];
       const known = EARLIER_VERSIONS.find((version) => version === asked);
       const protocolVersion = known ?? EARLIER_VERSIONS[0];
+      // The session only keeps the request ids of clients apart, for their cancellations.
+      if (!exchange.response.headersSent) exchange.response.setHeader(SESSION_HEADER, randomUUID());
       return { protocolVersion, capabilities: CAPABILITIES, serverInfo: SERVER };
     }
     case "server/discover":
@@ -80,8 +90,18 @@ async function resultOf(
       return {};
     case "tools/list":
       return { ...(await listTools(exchange, namespace, params)), ...NOT_CACHED };
-    case "tools/call":
-      return callTool({ ...exchange, namespace, params, onPart: progressOf(params, answer) });
+    case "tools/call": {
+      // A client that has chosen an id may come back for the result, so a lost connection must not end its call.
+      const isLeavingFinal = isCurrent && chosenIdOf(params) === undefined;
+      const watch = isLeavingFinal ? byDisconnect(exchange) : byNotification(exchange, id);
+      return callTool({
+        ...exchange,
+        namespace,
+        params,
+        watch,
+        onPart: progressOf(params, answer),
+      });
+    }
     default:
       // For earlier clients, the status 404 would mean that their session has ended.
       throw new RpcError(METHOD_NOT_FOUND, `Method not found: ${method}`, {

@@ -8,12 +8,18 @@ import {
   isInconclusive,
   retryFactsOf,
 } from "../../base/errors.ts";
-import { type AskResponse, type Message, OutgoingMessage } from "../../gen/caxton/v1/message.ts";
+import {
+  type AskResponse,
+  CancelMessageRequest,
+  type Message,
+  OutgoingMessage,
+} from "../../gen/caxton/v1/message.ts";
 import { parseExactly } from "../../base/exact-json.ts";
 import { isObject, type JsonObject } from "../../base/json-object.ts";
 import { allowLookup, INVALID_PARAMS, RpcError, type RpcExchange } from "../json-rpc/json-rpc.ts";
 import { askWithParts, CALL_TIMEOUT_MS, type OnPart } from "../service/ask-with-parts.ts";
 import { jsonTextOf } from "../json/json-encoder.ts";
+import type { WatchCancellation } from "./cancellation.ts";
 
 const PAGE_SIZE = 100;
 /** Key in a call's `_meta` for an id of the call. A repeated call with the same id gets the result of the first one. */
@@ -74,6 +80,11 @@ export interface ToolCall extends RpcExchange {
   readonly params: JsonObject;
   /** Undefined if the client has not requested progress. */
   readonly onPart: OnPart | undefined;
+  readonly watch: WatchCancellation;
+}
+
+export function chosenIdOf({ _meta: meta }: JsonObject): unknown {
+  return isObject(meta) ? meta[MESSAGE_ID] : undefined;
 }
 
 /**
@@ -82,7 +93,7 @@ export interface ToolCall extends RpcExchange {
  */
 export async function callTool(options: ToolCall): Promise<JsonObject> {
   const { api, namespace, params, call, messages, onPart } = options;
-  const { name, arguments: given = {}, _meta: meta } = params;
+  const { name, arguments: given = {} } = params;
   const offered = findTool(options, namespace, name);
   if (offered === undefined) {
     await allowLookup(options, { namespace, agent: String(name).split("_")[0] });
@@ -90,7 +101,7 @@ export async function callTool(options: ToolCall): Promise<JsonObject> {
   }
   if (!isObject(given)) throw new RpcError(INVALID_PARAMS, "The arguments are no object.");
   const { agent, tool } = offered;
-  const chosenId = isObject(meta) ? meta[MESSAGE_ID] : undefined;
+  const chosenId = chosenIdOf(params);
   if (chosenId !== undefined && (typeof chosenId !== "string" || chosenId === "")) {
     throw new RpcError(INVALID_PARAMS, `${MESSAGE_ID} must be a text that is not empty.`);
   }
@@ -101,7 +112,7 @@ export async function callTool(options: ToolCall): Promise<JsonObject> {
       receiver: `${namespace}/${agent.name}/${key}`,
       id: chosenId ?? randomUUID(),
     });
-    const { id } = message;
+    const { id, receiver } = message;
     const ask = (conversationId = ""): Promise<AskResponse> =>
       messages.ask({ message: { ...message, conversationId }, timeoutMs: CALL_TIMEOUT_MS }, call);
     // Ephemeral agents can't send parts.
@@ -109,7 +120,10 @@ export async function callTool(options: ToolCall): Promise<JsonObject> {
       onPart === undefined || agent.durability === "ephemeral"
         ? ask()
         : askWithParts({ ...options, message, onPart }, () => ask(id));
-    const { reply } = await api.openCalls.untilStopped(asking);
+    const unwatch = options.watch(() =>
+      messages.cancelMessage(CancelMessageRequest.create({ receiver, id }), call),
+    );
+    const { reply } = await api.openCalls.untilStopped(asking).finally(unwatch);
     return resultOf(reply!);
   } catch (error) {
     return failureOf(asCaxtonError(error), chosenId !== undefined);

@@ -1,0 +1,54 @@
+/**
+ * Learns that a client of MCP has cancelled a call. Since version 2026-07-28, the client closes the connection. Earlier clients send a
+ * notification with the id of their request, which is unique only in their session.
+ *
+ * Owns the calls of earlier clients that are in flight on this node.
+ */
+import { ensureError } from "../../base/errors.ts";
+import type { RpcExchange } from "../json-rpc/json-rpc.ts";
+
+export const SESSION_HEADER = "mcp-session-id";
+
+/** Calls `cancel` if the client cancels, until the returned function is called. */
+export type WatchCancellation = (cancel: () => Promise<unknown>) => () => void;
+
+const calls = new Map<string, () => void>();
+
+/** Has the caller's name, so that a session's id is of no use to another caller. */
+function keyOf({ call, request }: RpcExchange, requestId: unknown): string | undefined {
+  const session = request.headers[SESSION_HEADER];
+  return session === undefined ? undefined : JSON.stringify([call.caller.name, session, requestId]);
+}
+
+function loggingFailure({ api }: RpcExchange, cancel: () => Promise<unknown>): () => void {
+  return () => {
+    cancel().catch((error: unknown) => {
+      api.log.warn({ reason: ensureError(error).message }, "failed to cancel a tool call");
+    });
+  };
+}
+
+export function byDisconnect(exchange: RpcExchange): WatchCancellation {
+  return (cancel) => {
+    const { response } = exchange;
+    const listener = loggingFailure(exchange, cancel);
+    if (response.closed) listener();
+    else response.once("close", listener);
+    return () => response.off("close", listener);
+  };
+}
+
+export function byNotification(exchange: RpcExchange, requestId: unknown): WatchCancellation {
+  return (cancel) => {
+    const key = keyOf(exchange, requestId);
+    if (key === undefined) return () => undefined;
+    calls.set(key, loggingFailure(exchange, cancel));
+    return () => calls.delete(key);
+  };
+}
+
+/** Handles `notifications/cancelled`. The protocol has no answer for a call that is unknown or has ended. */
+export function notifyCancelled(exchange: RpcExchange, requestId: unknown): void {
+  const key = keyOf(exchange, requestId);
+  if (key !== undefined) calls.get(key)?.();
+}
