@@ -33,6 +33,9 @@ declare module "caxton/test" {
     readonly timeoutMs?: number;
   }
 
+  /** docs/agents/cancellation.md explains the outcomes. */
+  export type CancelOutcome = `CANCEL_OUTCOME_${"REMOVED" | "STOPPING" | "FINISHED" | "NOT_FOUND"}`;
+
   export interface DeployOptions {
     /** Name and namespace of the agent. The defaults are in the manifest. */
     readonly name?: string;
@@ -77,6 +80,8 @@ declare module "caxton/test" {
     send(to: string, content: unknown, options?: SendOptions): Promise<void>;
     /** Sends a message and resolves with the reply. */
     ask(to: string, content: unknown, options?: AskOptions): Promise<Reply>;
+    /** Cancels the message that was sent or asked with this id. Resolves before its handler has ended. */
+    cancel(to: string, id: string): Promise<CancelOutcome>;
     /** Where the node serves routes, such as `http://127.0.0.1:40123`. A restart changes it. */
     readonly origin: string;
     /**

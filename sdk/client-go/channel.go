@@ -17,7 +17,7 @@ import (
 const deployTimeout = 5 * time.Minute
 
 // repeatableMethods matches the methods that have the same effect when they are called twice.
-var repeatableMethods = regexp.MustCompile(`/(Get|List|Trace|Deploy|Suspend|Resume|RollBack|Pin|Unpin)[A-Z]\w*$|Rollout$|/SetFlag$`)
+var repeatableMethods = regexp.MustCompile(`/(Get|List|Trace|Cancel|Deploy|Suspend|Resume|RollBack|Pin|Unpin)[A-Z]\w*$|Rollout$|/SetFlag$`)
 
 // channel is the connection under the generated stubs. It adds the choice of a node, retries, the token and [Error].
 type channel struct {

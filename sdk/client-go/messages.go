@@ -75,6 +75,13 @@ func (c *Client) Ask(ctx context.Context, to string, content any, options ...Mes
 	return replyOf(answer.GetReplied()), nil
 }
 
+// Cancel cancels this client's message with the id, whether it waits, runs or arrives later. It returns when that is
+// durable, which is before the handler has ended.
+func (c *Client) Cancel(ctx context.Context, to, id string) (caxtonv1.CancelOutcome, error) {
+	answer, err := c.Messages.CancelMessage(ctx, &caxtonv1.CancelMessageRequest{Receiver: to, Id: id, Client: c.channel.name})
+	return answer.GetOutcome(), err
+}
+
 func replyOf(response *caxtonv1.AskResponse) *Reply {
 	return &Reply{response.GetReply().GetContent(), response.GetId(), response.GetDuplicate(), response.GetReply()}
 }

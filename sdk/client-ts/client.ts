@@ -14,6 +14,7 @@ import { ClusterServiceService } from "../../src/gen/caxton/v1/cluster.ts";
 import { DeadLetterServiceService } from "../../src/gen/caxton/v1/dead_letter.ts";
 import {
   type AskResponse,
+  type CancelOutcome,
   type Message,
   MessageServiceService,
   OutgoingMessage,
@@ -202,6 +203,20 @@ export class CaxtonClient {
     return this.#askWithParts(to, content, options, onPart);
   }
 
+  /**
+   * Cancels this client's message with the id, whether it waits, runs or arrives later. Resolves when that is durable, which is before
+   * its handler has ended.
+   */
+  async cancel(
+    to: string,
+    id: string,
+    options: CallOptions & Pick<SendOptions, "client"> = {},
+  ): Promise<CancelOutcome> {
+    checkReceiver(to);
+    const { client = this.#client } = options;
+    return (await this.messages.cancelMessage({ receiver: to, id, client }, options)).outcome;
+  }
+
   async #askWithParts(
     to: string,
     content: unknown,
@@ -287,8 +302,7 @@ export class CaxtonClient {
     fields: SendOptions,
     make: (message: OutgoingMessage, timeoutMs: number) => Promise<Answer>,
   ): Promise<Answer> {
-    // In UTF-8, all such keys would be the same.
-    if (!receiver.isWellFormed()) throw new RangeError("The receiver has half of a surrogate pair");
+    checkReceiver(receiver);
     const { body, type } = encode(content);
     const message = OutgoingMessage.create(fields);
     message.receiver = receiver;
@@ -302,6 +316,11 @@ export class CaxtonClient {
       return make(message, leftMs);
     });
   }
+}
+
+function checkReceiver(receiver: string): void {
+  // In UTF-8, all such keys would be the same.
+  if (!receiver.isWellFormed()) throw new RangeError("The receiver has half of a surrogate pair");
 }
 
 function replyOf({ id, duplicate, reply }: AskResponse): Reply {

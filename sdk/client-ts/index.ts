@@ -1,4 +1,5 @@
 /** The client library for programs in TypeScript and JavaScript. */
+export type { CancelOutcome } from "../../src/gen/caxton/v1/message.ts";
 export { CaxtonError } from "./caxton-error.ts";
 export type { EventStream } from "./channel.ts";
 export { type CaxtonClient, connect, type ConnectOptions, type Reply } from "./client.ts";

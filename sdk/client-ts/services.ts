@@ -23,7 +23,7 @@ export type Calls<D> = {
 
 /** Names of methods that have the same effect when they are called twice as when they are called once. */
 const REPEATABLE =
-  /^(get|list|trace|deploy|suspend|resume|rollBack|pin|unpin)[A-Z]|Rollout$|^setFlag$/;
+  /^(get|list|trace|cancel|deploy|suspend|resume|rollBack|pin|unpin)[A-Z]|Rollout$|^setFlag$/;
 
 export function callsOf<D extends ServiceDefinition>(channel: Channel, definition: D): Calls<D> {
   const offered = Object.entries(definition).filter(([, method]) => !method.requestStream);

@@ -4,7 +4,7 @@ import { deployFiles, type SpawnedAgent, type SpawnOptions } from "./deploy-file
 import { type NodeOptions, OwnNode } from "./own-node.ts";
 
 export { CaxtonError } from "../client-ts/index.ts";
-export type { AskOptions, Content, Reply, SendOptions } from "../client-ts/index.ts";
+export type { AskOptions, CancelOutcome, Content, Reply, SendOptions } from "../client-ts/index.ts";
 export type { SpawnedAgent, SpawnOptions };
 
 export interface StartOptions extends Omit<ConnectOptions, "endpoint">, NodeOptions {

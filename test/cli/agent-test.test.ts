@@ -33,6 +33,8 @@ test("replies, state and failures", async (t) => {
   await assert.rejects(node.ask(to, "1"), { code: "AGENT_NOT_FOUND" });
   await node.deploy(".");
   await node.send(to, "40");
+  assert.equal(await node.cancel(to, "early"), "CANCEL_OUTCOME_NOT_FOUND");
+  await assert.rejects(node.ask(to, "9", { id: "early" }), { code: "MESSAGE_CANCELLED" });
   const reply = await node.ask(to, "2");
   assert.equal(reply.text, "42 2");
   assert.equal(reply.sender, to);

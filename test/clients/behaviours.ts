@@ -1,14 +1,15 @@
 /** The behaviours that every client library has. docs/clients/libraries.md describes them for users. */
-import { status } from "@grpc/grpc-js";
+import { type sendUnaryData, status } from "@grpc/grpc-js";
 import { randomBytes } from "node:crypto";
 import { expect, vi } from "vitest";
+import type { CancelMessageResponse } from "../../src/gen/caxton/v1/message.ts";
 import { actorsOf, PATIENTLY } from "../cluster-cases/clients.ts";
 import { makeCertificate } from "../support/certificates.ts";
 import { MIB } from "../support/large-contents.ts";
 import { fixtureModule, manifest } from "../support/wire.ts";
 import { LOGINS } from "./login-behaviours.ts";
 import { expectNumbers, OVERLAPS } from "./overlap-behaviours.ts";
-import { laggingNode, refusingNode } from "./refusing-node.ts";
+import { laggingNode, refusingNode, serve } from "./refusing-node.ts";
 import { RETRIES } from "./retry-behaviours.ts";
 import { type Behaviours, countOf, deadEndpoint, proxyOf, range, type Scene } from "./scene.ts";
 import { framesReported, streaming, subscribed } from "./scene.ts";
@@ -32,6 +33,33 @@ const MESSAGES: Behaviours = {
     }
     const actor = `${to}-世界🦉`;
     expect(await client("ask", { to: actor, text: "" })).toMatchObject({ sender: actor });
+  },
+
+  async "cancels its own ask, and retries that after a lost answer"(scene) {
+    const { connect, to } = scene;
+    const client = await connect({ client: "shop:till-1" });
+    const message = { to, messageId: "long" };
+    const asked = client("ask", {
+      ...message,
+      text: `${to}-gate`,
+      performative: "stream",
+      parts: true,
+    });
+    await vi.waitUntil(() => asked.events.length > 0, PATIENTLY);
+    const other = await connect({ client: "shop:till-2" });
+    expect(await other("cancelMessage", message)).toEqual({ outcome: "CANCEL_OUTCOME_NOT_FOUND" });
+    expect(await client("cancelMessage", message)).toEqual({ outcome: "CANCEL_OUTCOME_STOPPING" });
+    await expect(asked).rejects.toMatchObject({ code: "MESSAGE_CANCELLED", retryable: false });
+
+    let attempts = 0;
+    const endpoint = await serve({
+      cancelMessage: (_: unknown, answer: sendUnaryData<CancelMessageResponse>) =>
+        ++attempts === 1
+          ? answer({ code: status.UNKNOWN })
+          : answer(null, { outcome: "CANCEL_OUTCOME_FINISHED" }),
+    });
+    const cut = await connect({ endpoints: [endpoint], ca: undefined });
+    expect(await cut("cancelMessage", message)).toEqual({ outcome: "CANCEL_OUTCOME_FINISHED" });
   },
 
   async "passes content types, options, headers and the client's name"({ connect, to }) {

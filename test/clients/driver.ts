@@ -68,6 +68,8 @@ export interface Commands {
     Outgoing & { readonly parts?: boolean; readonly as?: "bytes" | "json" },
     { id: string; duplicate: boolean; sender: string; content: unknown },
   ];
+  /** `outcome` is the name of the enum's value. */
+  cancelMessage: [{ readonly to: string; readonly messageId: string }, { outcome: string }];
   /**
    * The first event is `{resumeToken}`, when the subscription has begun. Each message is an event
    * `{id, text, resumeToken}`. The result comes after `cancel`.

@@ -12,6 +12,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type {
   AskOptions,
+  CancelOutcome,
   Content,
   DeployOptions,
   NodeOptions,
@@ -104,6 +105,10 @@ class LocalNode implements TestNode {
       contentType,
       headers,
     });
+  }
+
+  async cancel(to: string, id: string): Promise<CancelOutcome> {
+    return (await this.#now.call((client) => client.cancel(to, id))) as CancelOutcome;
   }
 
   get origin(): string {

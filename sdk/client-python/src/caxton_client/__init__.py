@@ -17,6 +17,7 @@ from ._errors import (
 )
 from ._messages import Content, Event, MessageOptions, Reply
 from ._sync_client import Client, ReplyStream, Subscription
+from .v1.message_pb2 import CancelOutcome
 
 __all__ = [
     "AbortedError",
@@ -24,6 +25,7 @@ __all__ = [
     "AsyncClient",
     "AsyncReplyStream",
     "AsyncSubscription",
+    "CancelOutcome",
     "CaxtonError",
     "Client",
     "ClosedError",

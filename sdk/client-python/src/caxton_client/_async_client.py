@@ -13,7 +13,7 @@ from ._message_calls import MessageCalls
 from ._messages import Content, Event, MessageOptions, Reply, filter_of, outgoing, reply_of
 from ._streams import Events, Parts
 from .v1._async_services import Services
-from .v1.message_pb2 import SendMessageResponse
+from .v1.message_pb2 import CancelOutcome, SendMessageResponse
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
@@ -88,6 +88,11 @@ class AsyncClient(Services):
         parts = Parts(self._connection, outgoing(to, content, self._client, options))
         await parts.open(timeout)
         return AsyncReplyStream(parts)
+
+    async def cancel(self, to: str, id: str, *, timeout: float | None = None) -> CancelOutcome:
+        """Cancels this client's message with the id, whether it waits, runs or arrives later."""
+        call = self.messages.cancel_message.with_timeout(timeout)
+        return (await call(receiver=to, id=id, client=self._client)).outcome
 
     async def subscribe(
         self, address: str = "", *, performatives: Iterable[str] = (), conversation_id: str = "", resume_token: str = ""

@@ -16,7 +16,7 @@ from ._streams import Events, Parts
 from ._sync_calls import Stream
 from ._sync_transport import SyncTransport, run
 from .v1._sync_services import Services
-from .v1.message_pb2 import SendMessageResponse
+from .v1.message_pb2 import CancelOutcome, SendMessageResponse
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
@@ -110,6 +110,11 @@ class Client(Services):
         parts = Parts(self._connection, outgoing(to, content, self._client, options))
         run(parts.open(timeout))
         return ReplyStream(parts)
+
+    def cancel(self, to: str, id: str, *, timeout: float | None = None) -> CancelOutcome:
+        """Cancels this client's message with the id, whether it waits, runs or arrives later."""
+        call = self.messages.cancel_message.with_timeout(timeout)
+        return call(receiver=to, id=id, client=self._client).outcome
 
     def subscribe(
         self, address: str = "", *, performatives: Iterable[str] = (), conversation_id: str = "", resume_token: str = ""

@@ -156,6 +156,9 @@ func run(ctx context.Context, c command, emit func(object)) (object, error) {
 	case "send":
 		sent, err := caxton.Send(ctx, c.To, c.content(), c.options(emit)...)
 		return object{"id": sent.GetId(), "duplicate": sent.GetDuplicate()}, err
+	case "cancelMessage":
+		outcome, err := caxton.Cancel(ctx, c.To, c.MessageID)
+		return object{"outcome": outcome.String()}, err
 	case "sendMany":
 		return object{"isOrdered": false}, sendMany(ctx, caxton, c)
 	case "ask":

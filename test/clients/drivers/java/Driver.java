@@ -132,6 +132,9 @@ public final class Driver {
       case "ask" -> {
         return ask(caxton);
       }
+      case "cancelMessage" -> {
+        return Map.of("outcome", caxton.cancel(to, messageId).name());
+      }
       case "deploy" -> {
         DeployAgentRequest.Builder request = DeployAgentRequest.newBuilder().setManifest(manifest);
         if (module != null) {

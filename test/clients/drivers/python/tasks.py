@@ -6,7 +6,7 @@ import sys
 
 from commands import arguments, many, of_error, of_event, of_reply, write
 
-from caxton_client import AsyncClient
+from caxton_client import AsyncClient, CancelOutcome
 
 clients = {}
 subscriptions = {}
@@ -38,6 +38,8 @@ async def run(command):
             return of_reply(command, parts.reply)
         case "ask":
             return of_reply(command, await client.ask(**given))
+        case "cancelMessage":
+            return {"outcome": CancelOutcome.Name(await client.cancel(**given))}
         case "subscribe":
             async with await client.subscribe(**given) as events:
                 subscriptions[command["id"]] = events

@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from commands import arguments, many, of_error, of_event, of_reply, write
 
-from caxton_client import Client
+from caxton_client import CancelOutcome, Client
 
 clients = {}
 subscriptions = {}
@@ -40,6 +40,8 @@ def run(command):
             return of_reply(command, parts.reply)
         case "ask":
             return of_reply(command, client.ask(**given))
+        case "cancelMessage":
+            return {"outcome": CancelOutcome.Name(client.cancel(**given))}
         case "subscribe":
             with client.subscribe(**given) as events:
                 subscriptions[command["id"]] = events

@@ -55,6 +55,8 @@ async function run(command: Command, emit: (event: object) => void): Promise<obj
       const { id, duplicate, message } = reply;
       return { id, duplicate, sender: message.sender, content: read() };
     }
+    case "cancelMessage":
+      return { outcome: await client.cancel(command.to, command.messageId) };
     case "subscribe": {
       const { address, resumeToken = "" } = command;
       const events = client.subscribe({ address, resumeToken });

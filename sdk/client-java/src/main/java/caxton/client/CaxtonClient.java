@@ -1,7 +1,10 @@
 package caxton.client;
 
 import caxton.v1.AgentServiceGrpc;
+import caxton.v1.CancelMessageRequest;
+import caxton.v1.CancelOutcome;
 import caxton.v1.MessageAnswer;
+import caxton.v1.MessageServiceGrpc;
 import caxton.v1.SendMessageResponse;
 import caxton.v1.SubscribeMessagesRequest;
 import io.grpc.MethodDescriptor;
@@ -27,7 +30,7 @@ public final class CaxtonClient implements AutoCloseable {
   /** Matches the methods that have the same effect when they are called twice. */
   private static final Pattern REPEATABLE =
       Pattern.compile(
-          "^(Get|List|Trace|Deploy|Suspend|Resume|RollBack|Pin|Unpin)[A-Z]|Rollout$|^SetFlag$");
+          "^(Get|List|Trace|Cancel|Deploy|Suspend|Resume|RollBack|Pin|Unpin)[A-Z]|Rollout$|^SetFlag$");
 
   /** Least default timeout of a deployment, in which the server compiles and runs the program. */
   private static final Duration DEPLOY_TIMEOUT = Duration.ofMinutes(5);
@@ -90,6 +93,18 @@ public final class CaxtonClient implements AutoCloseable {
             });
     reply.whenComplete((value, failure) -> task.cancel(reply.isCancelled()));
     return reply;
+  }
+
+  /**
+   * Cancels this client's message with the id, whether it waits, runs or arrives later. Returns
+   * when that is durable, which is before its handler has ended.
+   */
+  public CancelOutcome cancel(String to, String id) {
+    CancelMessageRequest.Builder request =
+        CancelMessageRequest.newBuilder().setReceiver(Envelope.checked(to));
+    return call(
+            MessageServiceGrpc.getCancelMessageMethod(), request.setId(id).setClient(name).build())
+        .getOutcome();
   }
 
   /**

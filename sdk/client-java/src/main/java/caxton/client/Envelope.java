@@ -18,13 +18,17 @@ public final class Envelope {
     this.timeout = timeout;
   }
 
-  /** Returns a message to the actor namespace/agent/key. */
-  public static Envelope to(String receiver, Content content) {
+  static String checked(String receiver) {
     // In UTF-8, all such keys would be the same.
     if (!StandardCharsets.UTF_8.newEncoder().canEncode(receiver)) {
       throw new IllegalArgumentException("The receiver has half of a surrogate pair.");
     }
-    OutgoingMessage.Builder message = OutgoingMessage.newBuilder().setReceiver(receiver);
+    return receiver;
+  }
+
+  /** Returns a message to the actor namespace/agent/key. */
+  public static Envelope to(String receiver, Content content) {
+    OutgoingMessage.Builder message = OutgoingMessage.newBuilder().setReceiver(checked(receiver));
     return new Envelope(
         message.setContent(content.data()).setContentType(content.type()).build(), null);
   }
