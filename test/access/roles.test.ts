@@ -145,9 +145,10 @@ describe("an ask", () => {
 });
 
 test("a caller cancels only its own messages, also ahead of them", async () => {
+  const otherToken = await callers.token("other", "caller", "shop/cart");
   const [owner, other, operator] = [
     await callers.as("owner", "caller", "shop/cart"),
-    await callers.as("other", "caller", "shop/cart"),
+    callers.with(otherToken),
     await callers.as("night-shift", "operator", "shop/cart"),
   ];
   const running = { receiver: "shop/cart/cancelled", id: "running" };
@@ -159,6 +160,13 @@ test("a caller cancels only its own messages, also ahead of them", async () => {
     expect(await codeOf(cancel({ client: "owner" }))).toBe("CLIENT_NOT_ALLOWED");
     for (const sender of ["owner", "*"]) expect(await codeOf(cancel({ sender }))).toBe(DENIED.code);
   }
+  const taskId = Buffer.from('["cancelled","running"]').toString("base64url");
+  const overA2a = await fetch(`http://127.0.0.1:${server.restPort}/a2a/shop/cart`, {
+    method: "POST",
+    headers: { authorization: `Bearer ${otherToken}`, "content-type": "application/json" },
+    body: JSON.stringify({ jsonrpc: "2.0", id: 1, method: "CancelTask", params: { id: taskId } }),
+  });
+  expect(await overA2a.json()).toMatchObject({ error: { message: "There is no such task." } });
   const outcomeOf = async (request: object) =>
     (await operator.messages.cancelMessage({ ...request, sender: "owner" })).outcome;
   expect(await outcomeOf(running)).toMatch(/STOPPING|REMOVED/);

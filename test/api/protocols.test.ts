@@ -225,6 +225,18 @@ test.each(["auto", "legacy"] as const)(
   },
 );
 
+test("a call with an id outlives its connection, and a retry gets its result", async () => {
+  const client = await connect("auto");
+  await client.listTools();
+  const _meta = { "caxton/message-id": "kept" };
+  const call = { name: "shop_order", arguments: { customer: "eve", item: "desk" }, _meta };
+  const stop = new AbortController();
+  const onprogress = (): void => stop.abort(new Error("left"));
+  await expect(client.callTool(call, { signal: stop.signal, onprogress })).rejects.toThrow("left");
+  expect(await client.callTool(call)).toMatchObject({ structuredContent: { order: 1 } });
+  await client.close();
+});
+
 test("callers that use the same id get only their own parts", async () => {
   const [a2a, mcp] = [await connectA2a(), await connect("auto")];
   // The client learns from the list which arguments it has to send as headers too.

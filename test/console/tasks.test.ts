@@ -219,6 +219,8 @@ test("cancels an open handler after a confirmation, and shows that in the histor
   await failure;
   await page.getByText("Cancelled stop-me.").waitFor();
   await textOf(page.locator("main")).toContain("the code learns that its message is cancelled");
+  await visit(page, "traces/stop-me");
+  await textOf(page.locator("main")).toContain(`cancel ${address}`);
 });
 
 test("a second click repeats a message after an error of the node, and sends a new one after a verdict", async () => {

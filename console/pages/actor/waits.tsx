@@ -39,7 +39,7 @@ function describe(
       return (
         <>
           The end of its handler for <TraceLink id={messageId} /> from <Party address={name} />{" "}
-          <CancelMessage address={address} id={messageId} sender={name} />
+          {messageId && <CancelMessage address={address} id={messageId} sender={name} />}
         </>
       );
     case "reply":

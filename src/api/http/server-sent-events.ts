@@ -13,7 +13,7 @@ export const EVENT_HEADERS = {
   ...STREAM_HEADERS,
 };
 
-export function jsonEvent(name: "message" | "error", data: unknown): string {
+export function jsonEvent(name: "message" | "error" | "cancelled", data: unknown): string {
   return `event: ${name}\ndata: ${JSON.stringify(data)}\n\n`;
 }
 

@@ -37,7 +37,9 @@ PROBE = "/grpc.health.v1.Health/Check"
 TIMEOUT_MAX = 24 * 86_400
 # Default for deployments, in which the server compiles the sources and runs the module once.
 DEPLOY_TIMEOUT = 300.0
-REPEATABLE = re.compile(r"/(Get|List|Trace|Cancel|Deploy|Suspend|Resume|RollBack|Pin|Unpin)[A-Z]\w*$|Rollout$|/SetFlag$")
+REPEATABLE = re.compile(
+    r"/(Get|List|Trace|Cancel|Deploy|Suspend|Resume|RollBack|Pin|Unpin)[A-Z]\w*$|Rollout$|/SetFlag$"
+)
 
 
 @dataclass

@@ -30,7 +30,8 @@ public final class CaxtonClient implements AutoCloseable {
   /** Matches the methods that have the same effect when they are called twice. */
   private static final Pattern REPEATABLE =
       Pattern.compile(
-          "^(Get|List|Trace|Cancel|Deploy|Suspend|Resume|RollBack|Pin|Unpin)[A-Z]|Rollout$|^SetFlag$");
+          "^(Get|List|Trace|Cancel|Deploy|Suspend|Resume|RollBack|Pin|Unpin)[A-Z]"
+              + "|Rollout$|^SetFlag$");
 
   /** Least default timeout of a deployment, in which the server compiles and runs the program. */
   private static final Duration DEPLOY_TIMEOUT = Duration.ofMinutes(5);
