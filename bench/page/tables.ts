@@ -12,6 +12,7 @@ const RESTATE = "peer-restate --seconds 5";
 const CHATS = "real-agents --before=";
 const NEIGHBOURS = "neighbours --before=";
 const OUTSIDE = "outside --seconds 5";
+const LARGE = "large-contents";
 const WEB = "web --seconds 5";
 const HISTORY = "history --seconds 4";
 const CONSOLE = "console --seconds 5 --rounds 10";
@@ -93,6 +94,8 @@ export const TABLES: Readonly<Record<string, Table>> = {
     [OUTSIDE, "a handler that waits for a person", "continues {wake_p50_ms} ms after the event"],
     [WEB, "the first word of a streamed response", "{added_p50_ms} ms later than without Caxton, {ai_sdk_added_p50_ms} ms later with the AI SDK"],
     [WEB, "10,000 idle WebSockets whose actors are unloaded", "{mb_for_10000_sockets} MB"],
+    [LARGE, "30 MiB through two actors and back", "{large_mean_ms} ms and {large_peak_mb} MB: {time} and {memory} times as much as 3 MiB"],
+    [LARGE, "p99 of another agent's asks meanwhile", "{neighbour_p99_beside_large} times as long; {neighbour_p99_beside_small} times beside 3 MiB"],
     ["retrieval --seconds 3", "a search of 1,000 embeddings", "{matrix_cpu_ms} ms with `nearest`, {loop_cpu_ms} ms with a loop"],
     ["activate --seconds 4", "waking a counter", "adds {small_ask_more_p50_us} µs; {js_ask_more_p50_us} µs in TypeScript"],
     [CHATS, "waking a chat with `@openai/agents`", "adds {agents_wake_more_p50_ms} ms at p50, {agents_wake_more_p99_ms} ms at p99"],

@@ -23,3 +23,12 @@ test("each task of a handler is cancelled once, so that its cleanup finishes", a
   const all = ["a1", "a2", "b1", "b2", "stray1", "stray2"];
   await expect.poll(async () => (await jobs.notes("tasks")).sort()).toEqual(all);
 });
+
+test.for([
+  ["the entering of an `async with`, except in a finally block", "enter", ["left"]],
+  ["the code after an except block whose ask has failed", "leak", []],
+] as const)("cancels %s", async ([, verb, notes]) => {
+  expect(await jobs.cancelled(`${verb} ${verb}`)).toMatchObject(CANCELLED);
+  await jobs.server.closed(`hang/${verb}`);
+  expect(await jobs.notes(verb)).toEqual(notes);
+});

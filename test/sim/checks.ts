@@ -237,8 +237,12 @@ export class Checks {
     }
     for (const token of logged) {
       ports.coverage.hit("waiting message cancelled");
-      const isShared = ledger.mayBeShared(token) || retried.values().some((one) => token.startsWith(one));
-      promise(isShared || !ledger.handled.has(token), () => `${token} was cancelled while it waited, and was handled`);
+      const isShared =
+        ledger.mayBeShared(token) || retried.values().some((one) => token.startsWith(one));
+      promise(
+        isShared || !ledger.handled.has(token),
+        () => `${token} was cancelled while it waited, and was handled`,
+      );
     }
   }
 

@@ -50,7 +50,28 @@ test("the callbacks of a promise's catch and finally can compensate", async () =
 test("the caller of a function that waits in a catch block is not shielded", async () => {
   expect(await jobs.cancelled("leak leaked")).toMatchObject(CANCELLED);
   await server.closed("hang/leaked");
-  expect(await jobs.notes("leaked")).toEqual(["caught", "a", "b"]);
+  expect(await jobs.notes("leaked")).toEqual(["caught", "a", "b", "c"]);
+});
+
+test.for([
+  ["tagged", ["tagged"]],
+  ["delegate", ["thrown", "one", "two", "three"]],
+] as const)(
+  "%s: a finally block is shielded however it calls and pauses",
+  async ([verb, notes]) => {
+    expect(await jobs.cancelled(`${verb} ${verb}`)).toMatchObject(CANCELLED);
+    expect(await jobs.notes(verb)).toEqual(notes);
+  },
+);
+
+test("a cancelled handler that a reset cuts off is not reported as an ordinary failure", async () => {
+  await jobs.deploy("cut");
+  const result = jobs.start("ignore cut", "cut");
+  await server.called("hang/cut");
+  await jobs.cancel("cut", "cut");
+  await node.client.actors.resetActor({ address: "default/cut/cut-lead" });
+  expect(await result).toMatchObject(CANCELLED);
+  expect(await jobs.deadLetters("cut")).toEqual(["MESSAGE_CANCELLED cut"]);
 });
 
 describe("a message that has not begun", () => {

@@ -48,7 +48,9 @@ export function shieldSteps(shield: Shield | undefined, source: Source): Source 
     if (!source[key]) continue;
     wrapped[key] = () => {
       const steps = source[key]!();
-      return Object.fromEntries(["next", "return", "throw"].map((one) => [one, stepOf(steps, one)]));
+      return Object.fromEntries(
+        ["next", "return", "throw"].map((one) => [one, stepOf(steps, one)]),
+      );
     };
   }
   return wrapped;

@@ -3,7 +3,7 @@ as messages. So everything that waits is in the actor's memory, which is durable
 """
 
 import asyncio
-from asyncio import events, futures
+from asyncio import events
 from collections import deque
 
 import _caxton

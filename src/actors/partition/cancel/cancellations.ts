@@ -91,7 +91,7 @@ export class Cancellations {
       address,
       matches: byId(input),
       targetsMax: Infinity,
-      mayBeInPage: idOf?.().entry?.wantsReply !== true,
+      mayBeInPage: input.isOfRoute !== true && idOf?.().entry?.wantsReply !== true,
       found: (targets) => {
         const result = this.#decide(input, targets, idOf);
         frames.afterCommit(() => answer(result));

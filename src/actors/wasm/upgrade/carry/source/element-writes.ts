@@ -14,7 +14,7 @@ import { fullAncestor } from "acorn-walk";
 import { AUTHOR } from "../../../heap/heap.ts";
 import { bundleOf, parseProgram, withoutNumber } from "../../../heap/program-outline.ts";
 import { declarationOf, dottedName, returnsIn } from "./expression-forms.ts";
-import { AWAIT_WRAPPER, isAssigned, keyName, nameOf } from "./node-names.ts";
+import { RUNTIME_WRAPPER, isAssigned, keyName, nameOf } from "./node-names.ts";
 import { type Place, stepText, upFrom } from "../places.ts";
 import { sourcesOf } from "./sources.ts";
 
@@ -232,9 +232,10 @@ export function originsOf(node: AnyNode | null | undefined, withReceiver = false
   }
 }
 
-function originsOfResult({ callee, arguments: [first, second] }: CallExpression): string[] {
-  if (AWAIT_WRAPPER.test(nameOf(callee)) || /^Object\.(values|entries)$/.test(dottedName(callee)))
-    return originsOf(first);
+function originsOfResult({ callee, arguments: given }: CallExpression): string[] {
+  const [first, second] = given;
+  if (RUNTIME_WRAPPER.test(nameOf(callee))) return originsOf(given.at(-1));
+  if (/^Object\.(values|entries)$/.test(dottedName(callee))) return originsOf(first);
   const isFrom = dottedName(callee) === "Array.from";
   if (isFrom && second === undefined) return originsOf(first).map(partOf).map(copyOf);
   const method = callee.type === "MemberExpression" ? nameOf(callee) : "";

@@ -11,7 +11,7 @@ import {
 } from "../../../heap/program-outline.ts";
 import { type NumberedObject, numberedObjectIn } from "./enum-objects.ts";
 import { FirstUses } from "./first-uses.ts";
-import { AWAIT_WRAPPER, isAssigned, keyName, nameOf } from "./node-names.ts";
+import { RUNTIME_WRAPPER, isAssigned, keyName, nameOf } from "./node-names.ts";
 import { StoredForms } from "./stored-forms.ts";
 import { WrittenText } from "./written-text.ts";
 
@@ -257,7 +257,7 @@ function labelIn(node: AnyNode, child: AnyNode): string {
   if ((node.type !== "CallExpression" && node.type !== "NewExpression") || child === node.callee)
     return "";
   // The runtime's wrapper of `await` is left out of the label, because only some versions have it.
-  const callee = nameOf(node.callee).replace(AWAIT_WRAPPER, "");
+  const callee = nameOf(node.callee).replace(RUNTIME_WRAPPER, "");
   const first = node.arguments[0];
   return first?.type === "Literal" ? `${callee} ${nameOf(first)}`.trim() : callee;
 }
