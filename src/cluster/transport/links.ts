@@ -59,7 +59,7 @@ export class Links {
     );
   }
 
-  /** Chooses the bridges again. Returns the nodes that have got another bridge: messages to them may have been lost. */
+  /** Chooses the bridges again. Returns the nodes whose route has changed: earlier messages to them may be lost or overtaken. */
   update(nowMs: number): string[] {
     const reached = [...this.#peers].filter(
       ([, { reportedMs, hears }]) =>
@@ -75,6 +75,7 @@ export class Links {
       }
     }
     this.#bridges = bridges;
-    return [...bridges].flatMap(([id, bridge]) => (before.get(id) === bridge ? [] : id));
+    const bridged = new Set([...before.keys(), ...bridges.keys()]);
+    return [...bridged].filter((id) => before.get(id) !== bridges.get(id));
   }
 }

@@ -10,7 +10,14 @@ import type { Subscription } from "@nats-io/transport-node";
 import type { AskResult, SendInput } from "../../actors/contract/index.ts";
 import { checkClusterVersion, supports } from "../../base/cluster-version.ts";
 import { InFlight } from "../../base/collections/in-flight.ts";
-import { CaxtonError, decodeError, encodeError, ensureError, hasCode } from "../../base/errors.ts";
+import {
+  CaxtonError,
+  decodeError,
+  encodeError,
+  ensureError,
+  hasCode,
+  overloaded,
+} from "../../base/errors.ts";
 import { nodeSubjectsOf, type NodeSubjects } from "../../base/nats/subjects.ts";
 import type { SeededRandom } from "../../base/random.ts";
 import { Throttle } from "../../base/throttle.ts";
@@ -35,7 +42,7 @@ import type {
   Transport,
   TransportHandler,
 } from "./node-messages.ts";
-import { Pacer } from "./pacer.ts";
+import { Pacer, type Traffic } from "./pacer.ts";
 import { PartJoiner, split } from "./parts.ts";
 
 const RETRY_AFTER_MS = 100;
@@ -46,8 +53,8 @@ const AWAITED_MS = 2000;
 /** Longer than a living node can be silent. */
 const RECEIPT_MS = 5000;
 /**
- * Share of `limits.memoryBytesMax` that may wait for one node. Beyond it, messages without an answer are dropped, as NATS may drop them.
- * Calls are kept, because their callers wait for them and so slow down.
+ * Share of `limits.memoryBytesMax` that may wait for one node, for calls and for messages each. Beyond it, new sends and asks are refused,
+ * and messages without an answer are dropped, as NATS may drop them.
  */
 const WAITING_SHARE = 1 / 8;
 
@@ -84,8 +91,11 @@ export class NatsTransport implements Transport {
   private readonly reminders = new Throttle(AWAITED_MS);
   /** Senders and ids of the requests that this node works on. */
   private readonly working = new Set<string>();
-  /** Time at which a node last got another bridge. */
-  private bridgedAtMs = -Infinity;
+  /**
+   * Sends and asks that were in flight when the route to their node changed, each with the time until which it holds back later ones. They
+   * may be lost or still on the old route. Failing them all would repeat large contents to a busy node, which looks like a cut link.
+   */
+  private readonly rerouted = new Map<Pending, number>();
   private isClosed = false;
 
   constructor(options: TransportOptions, random: SeededRandom, handler: TransportHandler) {
@@ -124,24 +134,36 @@ export class NatsTransport implements Transport {
 
   private awaited(): Map<string, number[]> | undefined {
     const nowMs = this.options.clock.monotonicMs();
-    const isBridgeNew = nowMs - this.bridgedAtMs < AWAITED_MS;
-    if (!isBridgeNew && !this.reminders.isDue(nowMs)) return undefined;
-    const sentByMs = isBridgeNew ? this.bridgedAtMs : nowMs - AWAITED_MS;
+    const isDue = this.reminders.isDue(nowMs);
+    if (!isDue && this.rerouted.size === 0) return undefined;
     const awaited = new Map<string, number[]>();
-    for (const [id, { to, sentAtMs }] of this.pending.entries()) {
-      if (sentAtMs > sentByMs) break;
+    for (const [id, request] of this.pending.entries()) {
+      const { to, sentAtMs, kind } = request;
+      if (!this.rerouted.has(request) && (!isDue || nowMs - sentAtMs < AWAITED_MS)) continue;
       // The report would overtake the request.
-      if (this.pacer.waitingBytes(this.links.bridges.get(to) ?? to) > 0) continue;
+      if (this.pacer.waitingBytes(this.links.bridges.get(to) ?? to, "calls") > 0) continue;
       if (this.bypassesBacklog(to)) continue;
+      // An ask that the receiver does not fail has arrived, and its reply may depend on a later message.
+      if (kind === "ask" && this.rerouted.get(request) === Infinity)
+        this.rerouted.set(request, nowMs + AWAITED_MS);
       if (!awaited.has(to)) awaited.set(to, []);
       awaited.get(to)!.push(id);
     }
     return awaited.size > 0 ? awaited : undefined;
   }
 
-  /** Whether a new message to the node takes a bridge, while earlier ones still wait for the direct link. */
+  /** Whether a new message to the node takes a bridge, while earlier calls still wait for the direct link. */
   private bypassesBacklog(to: string): boolean {
-    return this.links.bridges.has(to) && this.pacer.waitingBytes(to) > 0;
+    return this.links.bridges.has(to) && this.pacer.waitingBytes(to, "calls") > 0;
+  }
+
+  private isRerouting(node: string): boolean {
+    return this.rerouted.size > 0 && this.rerouted.keys().some(({ to }) => to === node);
+  }
+
+  private isFull(to: string, traffic: Traffic): boolean {
+    const bytesMax = this.options.config.limits.memoryBytesMax * WAITING_SHARE;
+    return this.pacer.waitingBytes(to, traffic) >= bytesMax;
   }
 
   request<K extends NodeRequestKind>(
@@ -150,13 +172,23 @@ export class NatsTransport implements Transport {
     request: NodeRequests[K]["request"],
     timeoutMs: number,
   ): Promise<NodeRequests[K]["answer"]> {
+    // The router retries the call, after the earlier ones that fail.
+    if (isMessage(kind) && this.isRerouting(to)) return Promise.reject(unanswered(to));
+    // The bytes of a failed request stay in the backlog, so retries would pile up.
+    if (isMessage(kind) && this.isFull(this.links.bridges.get(to) ?? to, "calls"))
+      return Promise.reject(overloaded(`Too many calls wait to be sent to node ${to}.`));
     const { promise, ...ends } = Promise.withResolvers<NodeRequests[K]["answer"]>();
     const bytes =
       (request as Partial<Addressed<SendInput>> | undefined)?.input?.content.length ?? 0;
-    const id = this.pending.add({ to, sentAtMs: this.options.clock.monotonicMs(), kind, ...ends });
+    const pending = { to, sentAtMs: this.options.clock.monotonicMs(), kind, ...ends };
+    const id = this.pending.add(pending);
     const timeOut = (): void => this.pending.take(id)?.reject(unanswered(to));
     const cancelTimeout = this.options.scheduler.after(timeoutMs, timeOut);
-    promise.then(cancelTimeout, cancelTimeout);
+    const end = (): void => {
+      cancelTimeout();
+      this.rerouted.delete(pending);
+    };
+    promise.then(end, end);
     this.sendCall(to, kind, { type: "request", id, kind, request }, bytes);
     return promise;
   }
@@ -176,14 +208,16 @@ export class NatsTransport implements Transport {
     for (const { to, reject } of this.pending.takeAll(isLost)) reject(unanswered(to));
   }
 
-  /**
-   * Called several times a second. After a new bridge, the next reports name all earlier requests, so that those fail which a cut link has
-   * lost. Failing all would repeat large messages and replies to a node that is only busy, which looks like a cut link.
-   */
+  /** Called several times a second. After a change of route, reports name the earlier sends and asks at once, so that the lost ones fail. */
   chooseBridges(nowMs: number): void {
+    for (const [request, untilMs] of this.rerouted)
+      if (untilMs <= nowMs) this.rerouted.delete(request);
+    // A call in an open batch would take the new route, ahead of the retries.
+    this.batches.flush();
     for (const node of this.links.update(nowMs)) {
-      this.bridgedAtMs = nowMs;
-      // Reports name no request while the pacer waits for these.
+      for (const request of this.pending)
+        if (request.to === node && isMessage(request.kind)) this.rerouted.set(request, Infinity);
+      // A lost receipt would stall the pacer until its timeout, and reports name no request to a node with a backlog.
       this.fail(({ to, kind }) => to === node && kind === "receipt");
     }
   }
@@ -198,8 +232,7 @@ export class NatsTransport implements Transport {
 
   /** `bytes` is the size of the message's content. */
   private sendCall(to: string, kind: NodeRequestKind, call: CallContent, bytes: number): void {
-    const isMessage = kind === "send" || kind === "ask";
-    if (isMessage && supports(this.handler.clusterVersion(), "callBatches"))
+    if (isMessage(kind) && supports(this.handler.clusterVersion(), "callBatches"))
       this.batches.add(to, call, bytes);
     else this.send(to, call);
   }
@@ -222,11 +255,9 @@ export class NatsTransport implements Transport {
 
   private publish(to: string, bytes: Uint8Array, content: Content): void {
     const parts = split(bytes, this.random.nextUint32(), maxPayloadOf(this.options.connection));
-    const waitingBytesMax = this.options.config.limits.memoryBytesMax * WAITING_SHARE;
     if (to === EVERYONE || isUrgent(content)) for (const part of parts) this.publishPart(to, part);
-    else if (content.type !== "message" || this.pacer.waitingBytes(to) < waitingBytesMax) {
-      this.pacer.add(to, parts);
-    }
+    else if (content.type !== "message") this.pacer.add(to, parts, "calls");
+    else if (!this.isFull(to, "messages")) this.pacer.add(to, parts, "messages");
   }
 
   private publishPart(to: string, part: Uint8Array): void {
@@ -323,6 +354,10 @@ export class NatsTransport implements Transport {
       this.working.delete(key);
     }
   }
+}
+
+function isMessage(kind: NodeRequestKind): boolean {
+  return kind === "send" || kind === "ask";
 }
 
 function failureOf(id: number, thrown: unknown): CallContent {

@@ -14,9 +14,12 @@ export interface PacerPorts {
   receipt(to: string): Promise<unknown>;
 }
 
+/** Calls are requests and their answers. Messages get no answer. */
+export type Traffic = "calls" | "messages";
+
 interface Lane {
-  readonly waiting: Uint8Array[];
-  waitingBytes: number;
+  readonly waiting: { readonly part: Uint8Array; readonly traffic: Traffic }[];
+  readonly waitingBytes: Record<Traffic, number>;
   /** Bytes that were published since the last request for a receipt. */
   bytes: number;
   missingReceipts: number;
@@ -30,23 +33,23 @@ export class Pacer {
     this.#ports = ports;
   }
 
-  add(to: string, parts: readonly Uint8Array[]): void {
+  add(to: string, parts: readonly Uint8Array[], traffic: Traffic): void {
     const lane = this.#lanes.get(to) ?? {
       waiting: [],
-      waitingBytes: 0,
+      waitingBytes: { calls: 0, messages: 0 },
       bytes: 0,
       missingReceipts: 0,
     };
     this.#lanes.set(to, lane);
     for (const part of parts) {
-      lane.waiting.push(part);
-      lane.waitingBytes += part.length;
+      lane.waiting.push({ part, traffic });
+      lane.waitingBytes[traffic] += part.length;
     }
     this.#publish(to, lane);
   }
 
-  waitingBytes(to: string): number {
-    return this.#lanes.get(to)?.waitingBytes ?? 0;
+  waitingBytes(to: string, traffic: Traffic): number {
+    return this.#lanes.get(to)?.waitingBytes[traffic] ?? 0;
   }
 
   /** Drops all that waits for a dead node. Later messages get a new lane, which the missing receipts don't affect. */
@@ -57,15 +60,15 @@ export class Pacer {
 
   close(): void {
     for (const [to, { waiting }] of this.#lanes) {
-      for (const part of waiting) this.#ports.publish(to, part);
+      for (const { part } of waiting) this.#ports.publish(to, part);
       this.drop(to);
     }
   }
 
   #publish(to: string, lane: Lane): void {
     while (lane.waiting.length > 0 && lane.missingReceipts < WINDOWS_MAX) {
-      const part = lane.waiting.shift()!;
-      lane.waitingBytes -= part.length;
+      const { part, traffic } = lane.waiting.shift()!;
+      lane.waitingBytes[traffic] -= part.length;
       lane.bytes += part.length;
       this.#ports.publish(to, part);
       if (lane.bytes >= WINDOW_BYTES) void this.#endWindow(to, lane);

@@ -5,6 +5,7 @@ import { loadConfig } from "../../../src/base/config/config.ts";
 import { usedId } from "../../../src/base/errors.ts";
 import { SeededRandom } from "../../../src/base/random.ts";
 import { systemScheduler } from "../../../src/base/scheduler.ts";
+import { Router, type RouterPorts } from "../../../src/cluster/router.ts";
 import { NatsTransport } from "../../../src/cluster/transport/nats-transport.ts";
 import type { TransportHandler } from "../../../src/cluster/transport/node-messages.ts";
 import { Wires } from "../../support/wires.ts";
@@ -110,19 +111,85 @@ test("fails a request that was lost, or whose answer was, and keeps one that is 
   ]);
 });
 
-test("a new bridge fails the small requests to its node, and spares the large ones", async () => {
-  const answered = Promise.withResolvers<string>();
-  nodeOf("far", 1, () => answered.promise);
-  const caller = nodeOf("near", 2);
-  const ends = [1, 2 * 1024 * 1024].map((bytes) =>
-    caller
-      .request("far", "send", { input: { content: new Uint8Array(bytes) } } as never, 60_000)
-      .catch((error: unknown) => (error as { code: string }).code),
-  );
-  caller.links.reported("bridge", ["near", "far"], true, nowMs);
-  caller.chooseBridges(nowMs);
-  answered.resolve("answer");
-  expect(await Promise.all(ends)).toEqual(["PARTITION_UNAVAILABLE", "answer"]);
+/** Three nodes. The first sends messages through a router to the second, which notes their ids. */
+function triangle(name: string) {
+  const [from, to, via] = [`${name}-from`, `${name}-to`, `${name}-via`];
+  const accepted = new Set<string>();
+  const answer = (kind: string, request: { input: { id: string } }): Promise<unknown> => {
+    if (kind === "ask") return new Promise(() => undefined);
+    if (kind === "send") accepted.add(request.input.id);
+    return Promise.resolve({});
+  };
+  const transport = nodeOf(from, 1, undefined, 7);
+  nodeOf(to, 2, answer as never, 7);
+  nodeOf(via, 3, answer as never, 7);
+  const router = new Router({
+    ...{ self: from, partitions: 1, transport, isAlive: () => true, forwarded: () => undefined },
+    ...{ clock: systemClock, scheduler: systemScheduler, random: new SeededRandom(1) },
+    placement: { table: { partitions: [{ owner: to }] } },
+  } as unknown as RouterPorts);
+  const send = (id: string, bytes: number): Promise<unknown> =>
+    router.send({ id, receiver: "default/a/b", content: Buffer.alloc(bytes) });
+  const route = (isDirect: boolean): void => {
+    transport.links.reported(via, [from, to], true, nowMs);
+    transport.links.reported(to, isDirect ? [from, via] : [via], true, nowMs);
+    transport.chooseBridges(nowMs);
+  };
+  const report = (): void =>
+    transport.post(to, { kind: "report", report: { id: from, open: [] } as never });
+  return { from, to, via, transport, accepted, send, route, report };
+}
+
+test.for([1, 20 * MIB])(
+  "no message overtakes one of %i bytes that a cut link has lost",
+  async (bytes) => {
+    const { from, to, accepted, send, route, report } = triangle(`cut-${bytes}`);
+    delay(from, to);
+    const sent = [send("lost", bytes)];
+    await settled();
+    sent.push(send("batched", 1));
+    route(false);
+    await settled();
+    sent.push(send("later", 1));
+    await settled();
+    report();
+    await Promise.all(sent);
+    expect([...accepted]).toEqual(["lost", "batched", "later"]);
+  },
+);
+
+test.for([1, 20 * MIB])(
+  "no message overtakes one of %i bytes that is still on a former bridge",
+  async (bytes) => {
+    const { from, via, accepted, send, route } = triangle(`healed-${bytes}`);
+    route(false);
+    const link = delay(from, via);
+    const slow = send("slow", bytes);
+    await settled();
+    route(true);
+    await settled();
+    const later = send("later", 1);
+    await settled();
+    link.resume();
+    await Promise.all([slow, later]);
+    expect([...accepted]).toEqual(["slow", "later"]);
+  },
+);
+
+test("a new bridge spares an ask that has arrived, which holds back calls to its node only for a while", async () => {
+  const { to, via, transport, route, report } = triangle("spared");
+  const send = (node: string): Promise<unknown> =>
+    transport.request(node, "send", { input: { id: "1", content: [] } } as never, DAY_MS);
+  const asked = ask(transport, to, 2 * MIB);
+  await settled();
+  route(false);
+  await expect(send(to)).rejects.toMatchObject({ code: "PARTITION_UNAVAILABLE" });
+  await send(via);
+  report();
+  nowMs += 10_000;
+  route(false);
+  await send(to);
+  expect(await Promise.race([asked, settled().then(() => "waits")])).toBe("waits");
 });
 
 test.for([
@@ -181,7 +248,7 @@ test("a failed receipt lets only one more window pass to a busy node, and nothin
   nodeOf("busy", 1, () => Promise.resolve({}));
   const sender = nodeOf("patient", 2);
   const link = delay("patient", "busy");
-  void ask(sender, "busy", 40 * MIB);
+  void ask(sender, "busy", 30 * MIB);
   const firstWindows = link.waiting.length;
   sender.failRequests("busy");
   const later = ask(sender, "busy", 1);
@@ -191,20 +258,38 @@ test("a failed receipt lets only one more window pass to a busy node, and nothin
   expect(await later).toBe("answered");
 });
 
-test("a backlog beyond its share of the memory drops messages without an answer, but no calls", async () => {
-  const got: string[] = [];
-  const note = (kind: string): Promise<unknown> => Promise.resolve(got.push(kind));
-  nodeOf("behind", 1, note as never, 1, (_, { kind }) => void note(kind));
-  const sender = nodeOf("ahead", 2);
-  const link = delay("ahead", "behind");
-  for (const node of ["kept", "dropped"]) {
-    void ask(sender, "behind", 25 * MIB);
-    sender.post("behind", { kind: "forget", node });
-  }
-  const last = ask(sender, "behind", 1);
+/** Returns a sender with a delayed link, and the kinds of all that its receiver gets except receipts. */
+function backlogged(name: string) {
+  const [to, got] = [`${name}-behind`, [] as string[]];
+  const note = (kind: string): Promise<unknown> =>
+    Promise.resolve(kind === "receipt" || got.push(kind));
+  nodeOf(to, 1, note as never, 1, (_, { kind }) => void note(kind));
+  return { sender: nodeOf(name, 2), to, got, link: delay(name, to) };
+}
+
+test("a full backlog of messages drops further ones, but no calls", async () => {
+  const { sender, to, got, link } = backlogged("posting");
+  for (const node of ["x".repeat(40 * MIB), "dropped"]) sender.post(to, { kind: "forget", node });
+  const last = ask(sender, to, 1);
   link.resume();
-  await last;
-  expect(got.filter((kind) => kind !== "receipt")).toEqual(["ask", "forget", "ask", "ask"]);
+  expect(await last).toBe("answered");
+  expect(got).toEqual(["forget", "ask"]);
+});
+
+test("a full backlog of calls refuses sends and asks until it drains, and drops nothing", async () => {
+  const { sender, to, got, link } = backlogged("calling");
+  void ask(sender, to, 40 * MIB);
+  const refused = Promise.allSettled(
+    (["send", "ask"] as const).map((kind) => sender.request(to, kind, {} as never, DAY_MS)),
+  );
+  sender.post(to, { kind: "forget", node: "kept" });
+  const query = sender.request(to, "query", {} as never, DAY_MS);
+  link.resume();
+  await query;
+  expect(got).toEqual(["ask", "forget", "query"]);
+  const refusal = { reason: { code: "OVERLOADED" } };
+  expect(await refused).toMatchObject([refusal, refusal]);
+  expect(await ask(sender, to, 1)).toBe("answered");
 });
 
 test("drops the backlog of a dead node, and publishes it when closing", async () => {
@@ -222,35 +307,19 @@ test("drops the backlog of a dead node, and publishes it when closing", async ()
   expect(waiting.length).toBeGreaterThan(20);
 });
 
-test("after a new bridge, a lost ask fails with the next report, and a small ask keeps its large reply", async () => {
-  const reply = Promise.withResolvers();
-  const nodes = {
-    near: nodeOf("near", 1, () => Promise.resolve()),
-    far: nodeOf("far", 2, ((kind: string) =>
-      kind === "ask" ? reply.promise : undefined) as never),
-  };
-  const { near } = nodes;
-  const bridge = nodeOf("bridge", 3);
-  const bypass = (): void => {
-    for (const [id, node] of Object.entries(nodes)) {
-      const report = { id: "bridge", open: [], hears: ["near", "far"] };
-      bridge.post(id, { kind: "report", report: report as never });
-      node.chooseBridges(nowMs);
-    }
-  };
-  const report = (): void =>
-    near.post("far", { kind: "report", report: { id: "near", open: [], hears: [] } as never });
-  const large = ask(near, "far", 1);
-  silenced = "near";
-  const lost = ask(near, "far", 1);
-  silenced = "";
+test("a report fails no ask whose reply still waits for the direct link", async () => {
+  const near = nodeOf("near", 1, () => Promise.resolve());
+  const far = nodeOf("far", 2, () =>
+    Promise.resolve({ reply: { content: Buffer.alloc(20 * MIB) } }),
+  );
+  nodeOf("bridge", 3);
   const link = delay("far", "near");
-  reply.resolve({ reply: { content: Buffer.alloc(20 * MIB) } });
+  const large = ask(near, "far", 1);
   await settled();
-  bypass();
-  report();
+  nowMs += 10_000;
+  far.links.reported("bridge", ["near", "far"], true, nowMs);
+  far.chooseBridges(nowMs);
+  near.post("far", { kind: "report", report: { id: "near", open: [], hears: [] } as never });
   link.resume();
   expect(await large).toBe("answered");
-  report();
-  expect(await lost).toBe("failed");
 });
