@@ -15,6 +15,7 @@
  *    message is recognised by its lower number, for at least as long as its own entry would have been kept.
  */
 import { minOf, sum } from "../../../base/collections/long-lists.ts";
+import { hasCode } from "../../../base/errors.ts";
 import { isOverShare, RESERVED_SHARE } from "../../../base/reserved-share.ts";
 import { namespaceOf } from "../../message/address.ts";
 import { isStub, partsOf } from "../../message/content-parts.ts";
@@ -164,7 +165,11 @@ export class ClientIds {
     for (const entry of [...this.values()]) {
       const stub = stubOf(entry);
       if (stub === undefined) continue;
-      const envelope = await read(stub);
+      // One damaged reply must not fail the split. It counts as gone, so its ask is still not handled again.
+      const envelope = await read(stub).catch((error: unknown) => {
+        if (!hasCode(error, "STORAGE_CORRUPT")) throw error;
+        return undefined;
+      });
       entry.outcome = envelope ? { kind: "reply", envelope } : { kind: "failure", ...REPLY_GONE };
     }
   }

@@ -11,8 +11,10 @@ import {
   encodeEnvelope,
   envelopeParts,
 } from "../../../../src/actors/message/envelope.ts";
+import { REPLY_GONE } from "../../../../src/actors/partition/state/client-ids.ts";
 import { logPosition } from "../../../../src/actors/partition/state/turn-index.ts";
 import { missingFrame } from "../../../../src/storage/missing-frame.ts";
+import { clientIdsWith } from "../../../support/client-ids.ts";
 
 const HEAD = { id: "1".repeat(22), sender: "n/a/k", receiver: "n/a/k", isRouted: false };
 const CONTENT = randomBytes(2 * PART_BYTES);
@@ -54,4 +56,15 @@ test.for([
   { damage: "a part with a wrong offset", second: FIRST },
 ])("reports $damage as damage", async ({ second }) => {
   await expect(readFrom(FIRST, second)).rejects.toMatchObject({ code: "STORAGE_CORRUPT" });
+});
+
+test("a split counts a damaged reply as gone, but fails if the log is unreachable", async () => {
+  const ids = clientIdsWith(10, 10_000, 1000);
+  const key = "n/a/k client id";
+  ids.accept({ key, digest: 0, wantsReply: true, place: undefined }, 0, 1);
+  ids.complete(key, { kind: "reply", envelope: STUB }, 0);
+  const unreachable = new Error("unreachable");
+  await expect(ids.loadReplies(() => Promise.reject(unreachable))).rejects.toBe(unreachable);
+  await ids.loadReplies(() => readFrom(FIRST, undefined));
+  expect(ids.get(key)?.outcome).toEqual({ kind: "failure", ...REPLY_GONE });
 });
