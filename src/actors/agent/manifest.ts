@@ -207,7 +207,7 @@ const limitsSchema = z
     ),
     messageBytesMax: nodeBound(
       "messageBytesMax",
-      "Content of one message. If you set sentBytesMax, the default is at most half of that.",
+      "Content of one message. If you set sentBytesMax, the default is at most half of that or 256 KiB, whichever is larger, and never more than sentBytesMax.",
     ),
     effectsBytesMax: nodeBound("effectsBytesMax", "Effects of one turn."),
     sentBytesMax: z.int().min(0).optional().meta({
@@ -387,7 +387,7 @@ export function compileManifest(text: string, node: NodeBounds, isScript = false
   const sentBytesMax = sent ?? (effectsBytesMax === undefined ? node.sentBytesMax : 0);
   const hasReserve = sentBytesMax > 0 && !namesLimit(text, "mailboxBytesMax");
   // The node's `messageBytesMax` is either fitted to its `sentBytesMax` already, or the operator's choice.
-  const sendable = sent === undefined ? sentBytesMax : defaultMessageBytes(sent);
+  const sendable = sent === undefined ? sentBytesMax : Math.min(sent, defaultMessageBytes(sent));
   const largestMessage =
     sentBytesMax > 0
       ? Math.min(node.messageBytesMax, sendable, mailboxBytesMax)

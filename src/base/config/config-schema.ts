@@ -161,7 +161,7 @@ const limitsSchema = z
       .optional()
       .meta({
         description: "Size of a message's content.",
-        defaultText: `${MESSAGE_LIMITS.messageBytesMax}, at most half of limits.sentBytesMax, and limits.inflightBytesMax and limits.receivingBytesMax if they are set; ${SMALL_CONTENT_BYTES} if limits.sentBytesMax is 0`,
+        defaultText: `${MESSAGE_LIMITS.messageBytesMax}, at most half of limits.sentBytesMax, and limits.inflightBytesMax and limits.receivingBytesMax if they are set; in all cases at least ${SMALL_CONTENT_BYTES} bytes`,
         ...RELOADABLE,
       }),
     effectsBytesMax: z

@@ -40,6 +40,7 @@ describe("compileManifest", () => {
     ["{sentBytesMax: 8MiB, messageBytesMax: 8MiB}", 8_388_608],
     ["{sentBytesMax: 8MiB, mailboxBytesMax: 1MiB}", 1_048_576],
     ["{sentBytesMax: 300000}", 262_144],
+    ["{sentBytesMax: 100000}", 100_000],
     ["{sentBytesMax: 128MiB}", 33_554_432],
   ] as const)("with the limits %s, a message may have %i bytes", ([given, bytes]) => {
     const manifest = compileManifest(`${MINIMAL}spec: {limits: ${given}}`, limits);
