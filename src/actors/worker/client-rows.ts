@@ -46,7 +46,7 @@ export class SubmissionRows {
   }
 
   finish(): SubmitMessages {
-    // Copying a large envelope would block this thread. Small ones share their buffer.
+    // Copying a large envelope would block this thread, so its buffer is transferred. A small one is in a pooled buffer, which can't be transferred.
     const only = this.#rows.length === SUBMISSION_ROW ? this.#last : undefined;
     const isWhole = only?.buffer instanceof ArrayBuffer && only.length === only.buffer.byteLength;
     const bytes = isWhole ? new Uint8Array(only.buffer) : this.#envelopes.finish();

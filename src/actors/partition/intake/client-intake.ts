@@ -309,7 +309,8 @@ export class ClientIntake {
 
   /** Forgets a request that waits for a reply. Called when its timeout is over. */
   forget(requestId: number): void {
-    // The bytes of a request count as in flight only until its timeout, so a client's retries would pile up without a bound.
+    // The bytes of a request count as in flight only until its timeout, so retries with the same id are freed here.
+    // A message with a new id stays until the large one before it is logged.
     this.behindLarge.dropRepeat(
       (each) => each.requestId === requestId,
       ({ message }) => message?.key,

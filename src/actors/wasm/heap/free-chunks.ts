@@ -11,7 +11,7 @@ const CHUNK_BYTES_MIN = 16;
 /** The start of a free chunk links it to the other free ones. */
 const LINKS_BYTES = 32;
 
-/** Yields the ranges of whole pages that are free behind `block`, an address that `malloc` has returned. No guest code may be running. */
+/** Yields the ranges of whole pages that are free after `block`, an address that `malloc` has returned. No guest code may be running. */
 export function* freePages(memory: Buffer, block: number): Generator<[from: number, to: number]> {
   for (let at = block - HEADER_BYTES; at >= 0 && at + HEADER_BYTES <= memory.length;) {
     const head = memory.readUInt32LE(at + AT_SIZE);
