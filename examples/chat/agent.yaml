@@ -10,7 +10,7 @@ spec:
   # Before you publish this, replace `public` with `users`: see docs/agents/web.md.
   http:
     - { method: GET, path: /, public: true }
-    - { method: ANY, path: "/chats/{id}/*", key: "{id}", public: true }
+    - { method: ANY, path: "/chats/{id}/*", key: "{id}", public: true, cancellable: true }
 
   # For a real model, remove the # from the lines below, and start the node with CAXTON_SECRET_MODEL=<your key>.
   # Any server that speaks the protocol of OpenAI works. The agent never sees the key.

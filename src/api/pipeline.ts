@@ -30,7 +30,7 @@ export interface Access {
   /** Words for the resource in a refusal, if the request does not name it and the caller must not learn it. */
   readonly shownAs?: string | undefined;
   /** True for a message that only an actor which waits for it accepts, and for a cancellation. No rate counts it, or forged ones would use the rates up. */
-  readonly isAwaited?: boolean | undefined;
+  readonly isUnmetered?: boolean | undefined;
   /** See AuditedAccess. */
   readonly detail?: string | undefined;
   readonly repairs?: boolean | undefined;
@@ -206,8 +206,8 @@ export class Pipeline {
   }
 
   /** Throws RATE_EXCEEDED. Called after `#authorize`, so that a caller without permission uses up no rate. */
-  #limit({ kind, isAwaited, resource }: Access, caller: Caller): void {
-    if (kind === "message" && isAwaited !== true) this.rates?.take(caller, resource);
+  #limit({ kind, isUnmetered, resource }: Access, caller: Caller): void {
+    if (kind === "message" && isUnmetered !== true) this.rates?.take(caller, resource);
   }
 
   /** Returns the grant that allows the access, or undefined if it needs none. Throws PERMISSION_DENIED. */

@@ -50,6 +50,7 @@ const ORDER = {
   },
   key: "{customer}",
   content: { step: "ordered" },
+  cancellable: true,
 };
 const SHOUT = {
   name: "shout",
@@ -225,17 +226,49 @@ test.each(["auto", "legacy"] as const)(
   },
 );
 
-test("a call with an id outlives its connection, and a retry gets its result", async () => {
-  const client = await connect("auto");
-  await client.listTools();
-  const _meta = { "caxton/message-id": "kept" };
-  const call = { name: "shop_order", arguments: { customer: "eve", item: "desk" }, _meta };
-  const stop = new AbortController();
-  const onprogress = (): void => stop.abort(new Error("left"));
-  await expect(client.callTool(call, { signal: stop.signal, onprogress })).rejects.toThrow("left");
-  expect(await client.callTool(call)).toMatchObject({ structuredContent: { order: 1 } });
-  await client.close();
-});
+test.each(["auto", "legacy"] as const)(
+  "a call with an id outlives its client, and a retry gets its result (%s)",
+  async (mode) => {
+    const client = await connect(mode);
+    await client.listTools();
+    const _meta = { "caxton/message-id": mode };
+    const call = {
+      name: "shop_order",
+      arguments: { customer: `eve-${mode}`, item: "desk" },
+      _meta,
+    };
+    const stop = new AbortController();
+    const onprogress = (): void => stop.abort(new Error("left"));
+    await expect(client.callTool(call, { signal: stop.signal, onprogress })).rejects.toThrow(
+      "left",
+    );
+    expect(await client.callTool(call)).toMatchObject({ structuredContent: { order: 1 } });
+    await client.close();
+  },
+);
+
+test.each(["auto", "legacy"] as const)(
+  "a tool that is not cancellable goes on (%s)",
+  async (mode) => {
+    const library = connectCaxton({ endpoint: node.endpoint });
+    const name = `plain-${mode}`;
+    const spec = JSON.stringify({ tools: [{ ...ORDER, cancellable: undefined }] });
+    const value = { language: "typescript", files: { "index.ts": SHOP } };
+    await library.deploy({ manifest: manifest(name, spec), source: { $case: "bundle", value } });
+    const client = await connect(mode);
+    await client.listTools();
+    const call = { name: `${name}_order`, arguments: { customer: "eve", item: "desk" } };
+    const stop = new AbortController();
+    const onprogress = (): void => stop.abort(new Error("left"));
+    await expect(client.callTool(call, { signal: stop.signal, onprogress })).rejects.toThrow(
+      "left",
+    );
+    expect(await client.callTool(call)).toMatchObject({ structuredContent: { order: 2 } });
+    await library.agents.deleteAgent({ namespace: "default", name });
+    library.close();
+    await client.close();
+  },
+);
 
 test("callers that use the same id get only their own parts", async () => {
   const [a2a, mcp] = [await connectA2a(), await connect("auto")];

@@ -38,7 +38,7 @@ beforeAll(async () => {
   await until(async () => (await admin.node.getVersion({})).clusterVersion >= 5);
   const http = [
     { path: "/me", users: ["default"], key: "{user}" },
-    { path: "/shared", users: ["default"], key: "shared" },
+    { path: "/shared", users: ["default"], key: "shared", cancellable: true },
     { path: "/staff", key: "ada" },
   ];
   await deployMirror(admin, "shop/web", { http, subscribe: ["shop.news"] });

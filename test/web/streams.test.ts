@@ -73,11 +73,11 @@ const SPEC = JSON.stringify({
     route("/{key}/feed", { endsWithCaller: true, requestsMax: 1 }),
     route("/{key}/single", { requestsMax: 1 }),
     ...["only", "events", "chat", "text"].map((name) =>
-      route(`/{key}/${name}`, { requestsMax: 1 }),
+      route(`/{key}/${name}`, { requestsMax: 1, cancellable: true }),
     ),
     route("/{key}/hook", { idHeader: "x-id" }),
     route("/{key}/private", { public: false }),
-    route("/{key}/{action}"),
+    route("/{key}/{action}", { cancellable: true }),
   ],
 });
 
@@ -161,7 +161,7 @@ describe("on one node", () => {
   });
 
   test.for([
-    ["events", "", /^data: a\n\nevent: cancelled\ndata: {"code":"MESSAGE_CANCELLED"}\n\n$/],
+    ["events", "", /^data: a\n\nevent: cancelled\ndata: {"code":"MESSAGE_CANCELLED"}\n\nBROKEN$/],
     ["chat", "?chat", /^data: a\n\nevent: cancelled\ndata: {"type":"abort"}\n\n$/],
     ["text", "?type=text/plain", /^data: a\n\nBROKEN$/],
   ] as const)(
@@ -174,6 +174,9 @@ describe("on one node", () => {
       await early.until("data: a");
       const id = first.response.headers["caxton-stream"] as string;
       expect(await cancelRequest(urlOf(node, "another/open"), id)).toBe("not-found");
+      await expect(cancelRequest(urlOf(node, `${key}/single`), id)).rejects.toMatchObject({
+        code: "INVALID_ARGUMENT",
+      });
       // The route has no space for another request.
       expect(await cancelRequest(urlOf(node, `${key}/${kind}`), id)).toBe("stopping");
       for (const { until } of [first, early, await open(node, `${key}/resume`)])

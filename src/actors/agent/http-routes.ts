@@ -115,6 +115,11 @@ const routeSchema = z.strictObject({
       "Whether a response that streams is ended when its caller leaves. For feeds that never end by themselves.",
     defaultText: "false",
   }),
+  cancellable: z.boolean().optional().meta({
+    description:
+      "Whether a caller of this route may cancel its own requests to the actor. See docs/agents/web.md.",
+    defaultText: "false",
+  }),
   requestsMax: z.int().min(1).max(100_000).default(100).meta({
     description:
       "Requests of this route that the agent has not answered yet or whose responses still stream, for each node. More get the status 429. If the route is public, also the number of requests in a second.",

@@ -28,7 +28,7 @@ const NEEDS: Needs<AgentManifest> = {
   publish: "always",
   egress: "always",
   schedules: "always",
-  tools: "always",
+  tools: (tools) => firstCancellable(tools, "spec.tools"),
   // The other keys of `spec.upgrade` matter only if the agent has actors. In that case src/control/agents/rollouts/rollouts.ts checks them.
   upgrade: ({ rehearse }) => rehearse && ["history", "spec.upgrade.rehearse"],
   variantFlags: () => ["rollouts", "A flag with variants (spec.flags)"],
@@ -40,9 +40,19 @@ const NEEDS: Needs<AgentManifest> = {
   history: () => ["history", "spec.history"],
   http: (routes) => {
     const key = firstWebSetting(routes);
-    return key === undefined ? undefined : ["streams", key];
+    return (
+      firstCancellable(routes, "spec.http") ?? (key === undefined ? undefined : ["streams", key])
+    );
   },
 };
+
+function firstCancellable(
+  items: readonly { readonly cancellable?: boolean | undefined }[],
+  key: string,
+): Need | undefined {
+  const index = items.findIndex(({ cancellable }) => cancellable);
+  return index < 0 ? undefined : ["cancellation", `${key}.${index}.cancellable`];
+}
 
 export function neededFeatures(manifest: AgentManifest): Need[] {
   return (Object.keys(NEEDS) as (keyof AgentManifest)[]).flatMap((key) => {

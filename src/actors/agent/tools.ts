@@ -40,6 +40,10 @@ const toolSchema = z
         valueText: "text, or values by key",
         defaultText: "the arguments",
       }),
+    cancellable: z.boolean().optional().meta({
+      description: "Whether a call is cancelled when its client cancels it or times out.",
+      defaultText: "false",
+    }),
   })
   .superRefine(({ input, key, content }, context) => {
     const report = (at: string, message: string): void => {

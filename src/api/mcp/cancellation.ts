@@ -14,7 +14,7 @@ export type WatchCancellation = (cancel: () => Promise<unknown>) => () => void;
 
 const calls = new Map<string, () => void>();
 
-/** Has the caller's name, so that a session's id is of no use to another caller. */
+/** The key includes the caller's name, so that a session's id is of no use to another caller. */
 function keyOf({ call, request }: RpcExchange, requestId: unknown): string | undefined {
   const session = request.headers[SESSION_HEADER];
   return session === undefined ? undefined : JSON.stringify([call.caller.name, session, requestId]);

@@ -23,7 +23,7 @@ import {
 import type { OnPart } from "../service/ask-with-parts.ts";
 import { byDisconnect, byNotification, notifyCancelled, SESSION_HEADER } from "./cancellation.ts";
 import { checkHeaders, mirroredArguments, type MirroredValue } from "./headers.ts";
-import { callTool, chosenIdOf, findTool, listTools } from "./tools.ts";
+import { callTool, findTool, listTools } from "./tools.ts";
 
 const UNSUPPORTED_VERSION = -32_022;
 
@@ -91,9 +91,7 @@ async function resultOf(
     case "tools/list":
       return { ...(await listTools(exchange, namespace, params)), ...NOT_CACHED };
     case "tools/call": {
-      // A client that has chosen an id may come back for the result, so a lost connection must not end its call.
-      const isLeavingFinal = isCurrent && chosenIdOf(params) === undefined;
-      const watch = isLeavingFinal ? byDisconnect(exchange) : byNotification(exchange, id);
+      const watch = isCurrent ? byDisconnect(exchange) : byNotification(exchange, id);
       return callTool({
         ...exchange,
         namespace,

@@ -83,17 +83,13 @@ export interface ToolCall extends RpcExchange {
   readonly watch: WatchCancellation;
 }
 
-export function chosenIdOf({ _meta: meta }: JsonObject): unknown {
-  return isObject(meta) ? meta[MESSAGE_ID] : undefined;
-}
-
 /**
  * Resolves with the result of a call. Failures of the tool are results too, because models read them and try again with
  * better arguments.
  */
 export async function callTool(options: ToolCall): Promise<JsonObject> {
   const { api, namespace, params, call, messages, onPart } = options;
-  const { name, arguments: given = {} } = params;
+  const { name, arguments: given = {}, _meta: meta } = params;
   const offered = findTool(options, namespace, name);
   if (offered === undefined) {
     await allowLookup(options, { namespace, agent: String(name).split("_")[0] });
@@ -101,7 +97,7 @@ export async function callTool(options: ToolCall): Promise<JsonObject> {
   }
   if (!isObject(given)) throw new RpcError(INVALID_PARAMS, "The arguments are no object.");
   const { agent, tool } = offered;
-  const chosenId = chosenIdOf(params);
+  const chosenId = isObject(meta) ? meta[MESSAGE_ID] : undefined;
   if (chosenId !== undefined && (typeof chosenId !== "string" || chosenId === "")) {
     throw new RpcError(INVALID_PARAMS, `${MESSAGE_ID} must be a text that is not empty.`);
   }
@@ -120,9 +116,11 @@ export async function callTool(options: ToolCall): Promise<JsonObject> {
       onPart === undefined || agent.durability === "ephemeral"
         ? ask()
         : askWithParts({ ...options, message, onPart }, () => ask(id));
-    const unwatch = options.watch(() =>
-      messages.cancelMessage(CancelMessageRequest.create({ receiver, id }), call),
-    );
+    const cancel = (): Promise<unknown> =>
+      messages.cancelMessage(CancelMessageRequest.create({ receiver, id }), call);
+    // Clients also cancel when they time out. One that has chosen an id may come back for the result.
+    const isCancellable = tool.cancellable === true && chosenId === undefined;
+    const unwatch = isCancellable ? options.watch(cancel) : undefined;
     const { reply } = await api.openCalls.untilStopped(asking).finally(unwatch);
     return resultOf(reply!);
   } catch (error) {

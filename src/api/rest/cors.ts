@@ -4,7 +4,7 @@ import type { Config } from "../../base/config/config-schema.ts";
 import { allowsOrigin, ANY } from "../http/web-pages.ts";
 
 export const EXPOSED_HEADERS =
-  "caxton-trace-id, etag, retry-after, deprecation, sunset, caxton-warning, www-authenticate, caxton-stream";
+  "caxton-trace-id, etag, retry-after, deprecation, sunset, caxton-warning, www-authenticate, caxton-stream, mcp-session-id";
 const PREFLIGHT_SECONDS = "600";
 
 /**

@@ -12,8 +12,8 @@ import type { IncomingCall } from "../request.ts";
 import type { GuardedMethods } from "./guard.ts";
 
 /**
- * Time for the reply to a call over MCP or A2A. Most clients leave earlier. The node can't see that an ask has no client any
- * more, and keeps it for this time.
+ * Time for the reply to a call over MCP or A2A. Most clients leave earlier. Unless their call is cancelled, the node keeps its
+ * ask for this time.
  */
 export const CALL_TIMEOUT_MS = 3_600_000;
 const PART = "part";

@@ -1,4 +1,5 @@
 /** Lets the caller of a route cancel its own request. The node answers, because the actor may be busy with that request. */
+import type { HttpRoute } from "../../actors/agent/index.ts";
 import { REQUEST_ID_HEADER } from "../../actors/message/index.ts";
 import type { ApiContext } from "../request.ts";
 import { refusal } from "../service/validate.ts";
@@ -9,21 +10,27 @@ const CANCEL_HEADER = "caxton-cancel-request";
 /** Anonymous callers all have the same name, so only an id that is hard to guess keeps their requests apart. */
 const ID = /^[\w.-]{16,128}$/;
 
-/** Returns undefined if the request is no cancellation. Throws INVALID_ARGUMENT if it has an invalid id in either header. */
+/** Returns undefined if the request is no cancellation. Throws INVALID_ARGUMENT if the route allows none, or for an invalid id in either header. */
 export function cancelRequest(
   api: ApiContext,
+  { cancellable }: HttpRoute,
   { access, call, message: { receiver, client, headers } }: RouteCall,
 ): Promise<AgentAnswer> | undefined {
+  const id = headers?.[CANCEL_HEADER];
+  if (cancellable !== true) {
+    if (id === undefined) return undefined;
+    const message = "needs a route with cancellable: true in the agent's manifest";
+    throw refusal({ at: `header ${CANCEL_HEADER}`, message });
+  }
   for (const name of [REQUEST_ID_HEADER, CANCEL_HEADER]) {
     const given = headers?.[name];
     if (given === undefined || ID.test(given)) continue;
     const message = "must be 16 to 128 letters, digits, dots, hyphens or underscores";
     throw refusal({ at: `header ${name}`, message });
   }
-  const id = headers?.[CANCEL_HEADER];
   if (id === undefined) return undefined;
   // Neither a rate limit nor requestsMax may keep a caller from stopping its work.
-  return api.pipeline.run({ ...access, isAwaited: true }, call, async () => {
+  return api.pipeline.run({ ...access, isUnmetered: true }, call, async () => {
     const cancelling = api.kernel.messages.cancel({
       receiver,
       id,

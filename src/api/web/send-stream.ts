@@ -67,17 +67,19 @@ export async function sendStream(
     response.end();
   } catch (thrown) {
     const error = asCaxtonError(thrown);
-    // Other bodies have no way to say that they are incomplete, except a broken connection.
-    if (error.code === "MESSAGE_CANCELLED" && ids?.isBetweenEvents === true) {
-      const last = Buffer.from(
-        jsonEvent("cancelled", isChat(answer) ? { type: "abort" } : { code: error.code }),
-      );
-      // With an id, an EventSource that reconnects is refused, and does not start the work again.
-      response.end(reader.isResumable ? ids.add(last) : last);
-      return;
-    }
     const problem = problemOf(afterEffect(publicError(error)), call.origin.traceId);
-    const last = ids?.isBetweenEvents === true ? errorEvent(problem, answer) : "";
+    let last: Uint8Array | string = "";
+    if (ids?.isBetweenEvents === true && error.code === "MESSAGE_CANCELLED") {
+      const data = isChat(answer) ? { type: "abort" } : { code: error.code };
+      last = Buffer.from(jsonEvent("cancelled", data));
+      // An EventSource that reconnects with this event's id is refused, and does not start the work again.
+      if (reader.isResumable) last = ids.add(last);
+      // Other clients may ignore the event, so only a broken connection tells them that the body is incomplete.
+      if (isChat(answer)) {
+        response.end(last);
+        return;
+      }
+    } else if (ids?.isBetweenEvents === true) last = errorEvent(problem, answer);
     await withTimeout(LAST_READ_MS, new Promise((sent) => response.write(last, sent)));
     throw error;
   } finally {

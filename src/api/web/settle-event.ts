@@ -34,7 +34,7 @@ async function settleEvent(
   const access = {
     kind: "message",
     permission: undefined,
-    isAwaited: true,
+    isUnmetered: true,
     resource: actorAt(message.receiver),
   } as const;
   try {
