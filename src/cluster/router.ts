@@ -34,11 +34,12 @@ import type { SeededRandom } from "../base/random.ts";
 import { pause, type Scheduler } from "../base/scheduler.ts";
 import { CallOrder } from "./call-order.ts";
 import type { NewestTable } from "./placement/newest-table.ts";
-import type {
-  Answer,
-  NodeRequests,
-  PartitionRequestKind,
-  Transport,
+import {
+  type Answer,
+  isSendOrAsk,
+  type NodeRequests,
+  type PartitionRequestKind,
+  type Transport,
 } from "./transport/node-messages.ts";
 
 /** Time for which a call waits for an owner. An ask has a timeout of its own. */
@@ -176,7 +177,7 @@ export class Router implements PartitionCalls {
     const { clock } = this.ports;
     const endMs = clock.monotonicMs() + timeoutMs;
     const number = this.order.next();
-    const isMessage = kind === "send" || kind === "ask";
+    const isMessage = isSendOrAsk(kind);
     if (this.order.mustWait(partition, this.ownerOf(partition)))
       await this.order.wait(partition, number);
     for (let mayHaveEffect = false; ;) {

@@ -96,6 +96,11 @@ export async function onMessage({ text, headers }, ctx) {
     await note("refused").catch(() => {});
     await steps.next();
   }
+  if (verb === "resume") {
+    const steps = (function* () { try { throw 1; } catch { yield 1; yield 2; } })();
+    steps.next();
+    try { await fetch(url("hang")); } finally { steps.next(); await note("resumed"); }
+  }
   if (verb === "leak") {
     const parse = async () => { try { JSON.parse("{"); } catch { await note("caught"); } };
     const steps = async () => { try { JSON.parse("{"); } catch { for await (const text of (0, ["a", "b"])) await note(text); } };

@@ -55,6 +55,7 @@ test("the caller of a function that waits in a catch block is not shielded", asy
 
 test.for([
   ["tagged", ["tagged"]],
+  ["resume", ["resumed"]],
   ["delegate", ["thrown", "one", "two", "three"]],
 ] as const)(
   "%s: a finally block is shielded however it calls and pauses",

@@ -28,7 +28,10 @@ export function leaveShield(shield: Shield | undefined, value?: unknown): unknow
 
 /** Called when shielded code goes on after a `yield`. Returns `value`. */
 export function resumeShield(shield: Shield | undefined, value?: unknown): unknown {
-  if (shield !== undefined) chain.owner = shield;
+  if (shield === undefined || chain.owner === shield) return value;
+  // Each step of a generator may have another caller.
+  shield.outer = chain.owner;
+  chain.owner = shield;
   return value;
 }
 

@@ -71,7 +71,7 @@ export interface Handler {
 export interface Shield {
   readonly shielded: Handler;
   /** The owner of the code around it. */
-  readonly outer: Handler | Shield | undefined;
+  outer: Handler | Shield | undefined;
 }
 
 /** Error with which the pending asks and sleeps of a failed handler reject. */

@@ -34,13 +34,14 @@ import {
   isUrgent,
 } from "./envelope.ts";
 import { Links } from "./links.ts";
-import type {
-  Addressed,
-  NodeMessage,
-  NodeRequestKind,
-  NodeRequests,
-  Transport,
-  TransportHandler,
+import {
+  type Addressed,
+  isSendOrAsk,
+  type NodeMessage,
+  type NodeRequestKind,
+  type NodeRequests,
+  type Transport,
+  type TransportHandler,
 } from "./node-messages.ts";
 import { Pacer, type Traffic } from "./pacer.ts";
 import { PartJoiner, split } from "./parts.ts";
@@ -52,6 +53,9 @@ const WARNING_MS = 10_000;
 const AWAITED_MS = 2000;
 /** Longer than a living node can be silent. */
 const RECEIPT_MS = 5000;
+/** Longest time for which a call holds back later ones after a change of route, and that for an ask which a report has named. */
+const HOLD_MS_MAX = 5000;
+const NAMED_HOLD_MS = 500;
 /**
  * Share of `limits.memoryBytesMax` that may wait for one node, for calls and for messages each. Beyond it, new sends and asks are refused,
  * and messages without an answer are dropped, as NATS may drop them.
@@ -60,7 +64,11 @@ const WAITING_SHARE = 1 / 8;
 
 interface Pending {
   readonly to: string;
+  /** The node to which the request is published: `to`, or a bridge. */
+  readonly hop: string;
   readonly sentAtMs: number;
+  /** Set at the first change of route, so that a route that keeps changing does not stop all calls. */
+  holdsUntilMs?: number;
   readonly kind: NodeRequestKind;
   readonly resolve: (answer: unknown) => void;
   readonly reject: (error: CaxtonError) => void;
@@ -92,10 +100,10 @@ export class NatsTransport implements Transport {
   /** Senders and ids of the requests that this node works on. */
   private readonly working = new Set<string>();
   /**
-   * Sends and asks that were in flight when the route to their node changed, each with the time until which it holds back later ones. They
-   * may be lost or still on the old route. Failing them all would repeat large contents to a busy node, which looks like a cut link.
+   * Requests that were in flight when the route to their node changed. They may be lost or still on the old route, so sends and asks hold
+   * back later ones. Failing them all would repeat large contents to a busy node, which looks like a cut link.
    */
-  private readonly rerouted = new Map<Pending, number>();
+  private readonly rerouted = new Set<Pending>();
   private isClosed = false;
 
   constructor(options: TransportOptions, random: SeededRandom, handler: TransportHandler) {
@@ -138,14 +146,13 @@ export class NatsTransport implements Transport {
     if (!isDue && this.rerouted.size === 0) return undefined;
     const awaited = new Map<string, number[]>();
     for (const [id, request] of this.pending.entries()) {
-      const { to, sentAtMs, kind } = request;
+      const { to, hop, sentAtMs, kind, holdsUntilMs } = request;
       if (!this.rerouted.has(request) && (!isDue || nowMs - sentAtMs < AWAITED_MS)) continue;
       // The report would overtake the request.
-      if (this.pacer.waitingBytes(this.links.bridges.get(to) ?? to, "calls") > 0) continue;
-      if (this.bypassesBacklog(to)) continue;
+      if (this.pacer.waitingBytes(hop, "calls") > 0) continue;
       // An ask that the receiver does not fail has arrived, and its reply may depend on a later message.
-      if (kind === "ask" && this.rerouted.get(request) === Infinity)
-        this.rerouted.set(request, nowMs + AWAITED_MS);
+      if (kind === "ask" && holdsUntilMs !== undefined)
+        request.holdsUntilMs = Math.min(holdsUntilMs, nowMs + NAMED_HOLD_MS);
       if (!awaited.has(to)) awaited.set(to, []);
       awaited.get(to)!.push(id);
     }
@@ -158,7 +165,8 @@ export class NatsTransport implements Transport {
   }
 
   private isRerouting(node: string): boolean {
-    return this.rerouted.size > 0 && this.rerouted.keys().some(({ to }) => to === node);
+    if (this.rerouted.size === 0) return false;
+    return this.rerouted.values().some(({ to, kind }) => to === node && isSendOrAsk(kind));
   }
 
   private isFull(to: string, traffic: Traffic): boolean {
@@ -172,15 +180,17 @@ export class NatsTransport implements Transport {
     request: NodeRequests[K]["request"],
     timeoutMs: number,
   ): Promise<NodeRequests[K]["answer"]> {
+    const hop = this.links.bridges.get(to) ?? to;
     // The router retries the call, after the earlier ones that fail.
-    if (isMessage(kind) && this.isRerouting(to)) return Promise.reject(unanswered(to));
+    if (isSendOrAsk(kind) && this.isRerouting(to))
+      return Promise.reject(unanswered(to, `The route to node ${to} has changed.`));
     // The bytes of a failed request stay in the backlog, so retries would pile up.
-    if (isMessage(kind) && this.isFull(this.links.bridges.get(to) ?? to, "calls"))
+    if (isSendOrAsk(kind) && this.isFull(hop, "calls"))
       return Promise.reject(overloaded(`Too many calls wait to be sent to node ${to}.`));
     const { promise, ...ends } = Promise.withResolvers<NodeRequests[K]["answer"]>();
     const bytes =
       (request as Partial<Addressed<SendInput>> | undefined)?.input?.content.length ?? 0;
-    const pending = { to, sentAtMs: this.options.clock.monotonicMs(), kind, ...ends };
+    const pending = { to, hop, sentAtMs: this.options.clock.monotonicMs(), kind, ...ends };
     const id = this.pending.add(pending);
     const timeOut = (): void => this.pending.take(id)?.reject(unanswered(to));
     const cancelTimeout = this.options.scheduler.after(timeoutMs, timeOut);
@@ -208,18 +218,21 @@ export class NatsTransport implements Transport {
     for (const { to, reject } of this.pending.takeAll(isLost)) reject(unanswered(to));
   }
 
-  /** Called several times a second. After a change of route, reports name the earlier sends and asks at once, so that the lost ones fail. */
+  /** Called several times a second. After a change of route, reports name the earlier requests at once, so that the lost ones fail. */
   chooseBridges(nowMs: number): void {
-    for (const [request, untilMs] of this.rerouted)
-      if (untilMs <= nowMs) this.rerouted.delete(request);
     // A call in an open batch would take the new route, ahead of the retries.
     this.batches.flush();
     for (const node of this.links.update(nowMs)) {
-      for (const request of this.pending)
-        if (request.to === node && isMessage(request.kind)) this.rerouted.set(request, Infinity);
+      for (const request of this.pending) {
+        if (request.to !== node) continue;
+        request.holdsUntilMs ??= nowMs + HOLD_MS_MAX;
+        this.rerouted.add(request);
+      }
       // A lost receipt would stall the pacer until its timeout, and reports name no request to a node with a backlog.
       this.fail(({ to, kind }) => to === node && kind === "receipt");
     }
+    for (const request of this.rerouted)
+      if (request.holdsUntilMs! <= nowMs) this.rerouted.delete(request);
   }
 
   close(): void {
@@ -232,7 +245,7 @@ export class NatsTransport implements Transport {
 
   /** `bytes` is the size of the message's content. */
   private sendCall(to: string, kind: NodeRequestKind, call: CallContent, bytes: number): void {
-    if (isMessage(kind) && supports(this.handler.clusterVersion(), "callBatches"))
+    if (isSendOrAsk(kind) && supports(this.handler.clusterVersion(), "callBatches"))
       this.batches.add(to, call, bytes);
     else this.send(to, call);
   }
@@ -356,15 +369,10 @@ export class NatsTransport implements Transport {
   }
 }
 
-function isMessage(kind: NodeRequestKind): boolean {
-  return kind === "send" || kind === "ask";
-}
-
 function failureOf(id: number, thrown: unknown): CallContent {
   return { type: "error", id, error: encodeError(thrown) };
 }
 
-function unanswered(node: string): CaxtonError {
-  const text = `Node ${node} does not answer.`;
+function unanswered(node: string, text = `Node ${node} does not answer.`): CaxtonError {
   return new CaxtonError("PARTITION_UNAVAILABLE", text, { retryAfterMs: RETRY_AFTER_MS });
 }

@@ -121,3 +121,7 @@ export interface TransportHandler {
   /** Called when another node uses a cluster version that this release does not support. */
   outdated(error: CaxtonError): void;
 }
+
+export function isSendOrAsk(kind: NodeRequestKind): boolean {
+  return kind === "send" || kind === "ask";
+}

@@ -92,9 +92,14 @@ export function shieldCleanups({ blocks, callbacks }: Cleanups, insertions: Inse
       },
       YieldExpression: ({ start, end, argument, delegate }, state, visit) => {
         if (argument) visit(argument, state);
-        if (delegate) wrap(insertions.code.indexOf("*", start) + 1, "shieldSteps", end);
-        else wrap(start + "yield".length, "leaveShield", end);
         wrap(start, "resumeShield", end);
+        if (delegate) wrap(insertions.code.indexOf("*", start) + 1, "shieldSteps", end);
+        else if (argument) wrap(start + "yield".length, "leaveShield", end);
+        else {
+          // No operand can be added: another wrapper may end at the keyword.
+          add(start, `(${RUNTIME_VARIABLE}.leaveShield(${SHIELD}), `);
+          add(end, ")");
+        }
       },
     });
   }

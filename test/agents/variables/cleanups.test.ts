@@ -34,6 +34,10 @@ test.each([
     [1, 2, 4],
   ],
   [
+    "const g = (async function* () { try {} finally { for await (const n of yield) out.push(n), yield* 'a'; } })(); await g.next(); out.push((await g.next([1])).value); await g.next();",
+    [1, "a"],
+  ],
+  [
     "out.push(await Promise.reject(1).catch((n) => ({ n })).then(null, ...[]).finally(await (() => 0)));",
     [{ n: 1 }],
   ],

@@ -192,6 +192,31 @@ test("a new bridge spares an ask that has arrived, which holds back calls to its
   expect(await Promise.race([asked, settled().then(() => "waits")])).toBe("waits");
 });
 
+test("a route that keeps changing holds back calls only once, also without a report", async () => {
+  const { to, transport, route } = triangle("flapping");
+  void ask(transport, to, 1);
+  await settled();
+  for (let i = 0; i < 6; i++) {
+    nowMs += 1000;
+    route(i % 2 === 1);
+  }
+  const request = { input: { id: "1", content: [] } };
+  await transport.request(to, "send", request as never, DAY_MS);
+});
+
+test("the end of a bridge does not fail a large call that still waits for it", async () => {
+  const { from, to, via, transport, route, report } = triangle("waiting");
+  route(false);
+  const link = delay(from, via);
+  const request = { input: { id: "1", content: Buffer.alloc(20 * MIB) } };
+  const sent = transport.request(to, "send", request as never, DAY_MS);
+  await settled();
+  route(true);
+  report();
+  link.resume();
+  await expect(sent).resolves.toEqual({});
+});
+
 test.for([
   [6, 6],
   [7, 2],
