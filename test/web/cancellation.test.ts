@@ -238,3 +238,17 @@ describe("sleeping actors", () => {
     await its.expectUndone("asleep", 4);
   });
 });
+
+test("the grace period begins again after a crash", async () => {
+  const agent = { namespace: "default", name: "crashing" };
+  await jobs.deploy(agent.name, { cancelGraceMs: 1000 });
+  void jobs.start("ignore crashed", agent.name);
+  await server.called("hang/crashed");
+  await jobs.cancel("crashed", agent.name);
+  await server.closed("hang/crashed");
+  // The period does not end while the agent is suspended.
+  await node.client.agents.suspendAgent(agent);
+  await node.crash();
+  await node.client.agents.resumeAgent(agent);
+  await expect.poll(() => jobs.deadLetters(agent.name)).toEqual(["MESSAGE_CANCELLED crashed"]);
+});
