@@ -55,6 +55,15 @@ export async function onMessage({ text, headers }, ctx) {
   if (verb === "ignore") {
     try { await fetch(url("hang")); } catch { await ctx.sleep(1e9); }
   }
+  if (verb === "insist") {
+    const nap = () => new Promise((resolve) => setTimeout(resolve, 10));
+    const insist = async () => {
+      await ctx.sleep(1e9).catch(() => {});
+      await nap();
+      notes.push(await fetch(url("late")).then(() => "called", ({ code }) => code));
+    };
+    try { await fetch(url("hang")); } finally { await insist(); }
+  }
   if (verb === "botch") {
     try { await fetch(url("hang")); } finally { ctx.send(at(name), "note - sent"); throw new Error("botched"); }
   }

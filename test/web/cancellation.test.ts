@@ -252,3 +252,10 @@ test("the grace period begins again after a crash", async () => {
   await node.client.agents.resumeAgent(agent);
   await expect.poll(() => jobs.deadLetters(agent.name)).toEqual(["MESSAGE_CANCELLED crashed"]);
 });
+
+test("shielded code makes no call after the grace period", async () => {
+  await jobs.deploy("insisting", { cancelGraceMs: 100 });
+  expect(await jobs.cancelled("insist over", "insisting")).toMatchObject(CANCELLED);
+  await expect.poll(() => jobs.notes("over-lead", "insisting")).toEqual([CANCELLED.code]);
+  expect(server.calls("late/over")).toEqual([]);
+});

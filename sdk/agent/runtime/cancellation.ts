@@ -5,10 +5,6 @@
  * code in `ctx.shield`, and the author's `catch` and `finally` blocks (src/compile/languages/cleanups.ts).
  */
 import { chain, chainHandler, type Handler, isInTurn, running, type Shield } from "./handlers.ts";
-import { host } from "./host.ts";
-
-/** Time for which the code that a cancelled handler has left behind can make no calls of its own. It covers the retries of packages. */
-const LEFT_BEHIND_MS = 60_000;
 
 export function isShielded(): boolean {
   return chain.owner !== undefined && "shielded" in chain.owner;
@@ -77,19 +73,20 @@ export function shieldCallback(callback: unknown): unknown {
 }
 
 /** Returns the error for a new wait of the handler, if it is refused. */
-export function refusalFor({ cancellation }: Handler): Error | undefined {
-  return cancellation === undefined || isShielded() ? undefined : cancellation.error;
+export function refusalFor({ cancellation, outcome }: Handler): Error | undefined {
+  // The node has ended the handler, so its time for compensation is over.
+  const isCutOff = outcome.kind === "ended" && outcome.hasFailed;
+  return isShielded() && !isCutOff ? undefined : cancellation?.error;
 }
 
 /**
  * Like `refusalFor`, for a global function. Code that has outlived its handler works for the handler of the turn's message, because
- * it may be the worker of a queue. In other turns it is probably a retry.
+ * it may be the worker of a queue. In other turns it may be the cancelled work that goes on after a timer.
  */
 export function refusalOfGlobal(): Error | undefined {
   const [handler, owner] = [running(), chainHandler()];
-  const cancellation = handler.message === undefined ? owner.cancellation : undefined;
-  const isRetry = cancellation !== undefined && host.now() < cancellation.atMs + LEFT_BEHIND_MS;
-  return refusalFor(isRetry ? owner : handler);
+  const isLeftBehind = handler.message === undefined && owner.cancellation !== undefined;
+  return refusalFor(isLeftBehind ? owner : handler);
 }
 
 /** Calls back when the handler is cancelled, which may be now. To undo that, delete it from `handler.onCancel`. */

@@ -62,7 +62,7 @@ export interface Handler {
   sending?: Promise<void> | undefined;
   atEnd?: Set<() => void> | undefined;
   /** Set when the handler's message is cancelled. */
-  cancellation?: { readonly error: Cancellation; readonly atMs: number } | undefined;
+  cancellation?: { readonly error: Cancellation } | undefined;
   /** Functions that run when that happens. */
   onCancel?: Set<(error: Cancellation) => void> | undefined;
 }
@@ -350,7 +350,7 @@ export function answered(message: IncomingMessage): void {
 /** Called when the message of the turn's handler is cancelled. The host fails the handler's asks. */
 function noticed(error: Cancellation): void {
   if (own.outcome.kind !== "pending") return;
-  own.cancellation = { error, atMs: host.now() };
+  own.cancellation = { error };
   for (const callback of own.onCancel ?? []) callback(error);
   own.onCancel = undefined;
 }
