@@ -368,10 +368,15 @@ export function testCancellation(node: KitNode, jobs: Jobs): void {
     await server.closed("endless/partial");
   });
 
-  test("an error during the compensation undoes nothing, and is logged", async () => {
-    expect(await jobs.cancelled("botch botched")).toMatchObject(CANCELLED);
-    await expect.poll(() => jobs.notes("botched")).toEqual(["sent"]);
-    await until(() => node.server.lines.some((line) => /cancelled handler.*botched/.test(line)));
+  test("an error during the compensation undoes nothing, and leaves a dead letter", async () => {
+    await jobs.deploy("botching");
+    const failure = { ...CANCELLED, message: expect.stringContaining("botched") as string };
+    expect(await jobs.cancelled("botch spoilt", "botching")).toMatchObject(failure);
+    await node.crash();
+    await expect.poll(() => jobs.notes("spoilt", "botching")).toEqual(["sent"]);
+    expect(await jobs.notes("spoilt-lead", "botching")).toEqual([]);
+    expect(await jobs.deadLetters("botching")).toEqual(["MESSAGE_CANCELLED spoilt"]);
+    expect(await jobs.start("botch spoilt", "botching")).toMatchObject(failure);
   });
 
   const verbs = ["shield", "saga", "release", "second"];

@@ -13,7 +13,9 @@ export function isShielded(): boolean {
 /** Begins shielded code. Returns undefined at the top level of the program. */
 export function enterShield(): Shield | undefined {
   if (!isInTurn()) return undefined;
-  return (chain.owner = { shielded: chainHandler(), outer: chain.owner });
+  const shielded = chainHandler();
+  shielded.hasShieldedCode = true;
+  return (chain.owner = { shielded, outer: chain.owner });
 }
 
 /** Called when shielded code ends or pauses, because its caller goes on then. Returns `value`. */

@@ -63,7 +63,9 @@ export interface Handler {
   atEnd?: Set<() => void> | undefined;
   /** Set when the handler's message is cancelled. */
   cancellation?: { readonly error: Cancellation } | undefined;
-  /** Functions that run when that happens. */
+  /** Set when shielded code has begun for the handler. */
+  hasShieldedCode?: true;
+  /** Functions that run when the message is cancelled. */
   onCancel?: Set<(error: Cancellation) => void> | undefined;
 }
 
@@ -199,9 +201,15 @@ function settle(handler: Handler, outcome: Outcome): void {
   if (handler !== own) settled.push(handler);
 }
 
-/** Ends a cancelled handler that has thrown without failing the turn, which would undo its compensation. The host answers its sender. */
+/**
+ * Returns the outcome of a cancelled handler that has thrown. It fails only if its compensation may be incomplete, because packages turn a
+ * cancellation into errors of their own. The host answers its sender.
+ */
 function stopped(handler: Handler, error: unknown): Outcome {
-  if (!isCancellation(error)) log.error("a cancelled handler failed:", error);
+  if (!isCancellation(error)) {
+    if (handler.hasShieldedCode) return { kind: "failed", error };
+    log.error("a cancelled handler failed:", error);
+  }
   handler.replied = true;
   return { kind: "returned", value: undefined };
 }
@@ -477,7 +485,11 @@ function fail(handler: Handler): void {
  * host. If more code can run after that, the host runs this code and then calls this function again.
  */
 export function finish(): number {
-  if (own.outcome.kind === "failed") host.fail(reasonOf(own.outcome.error));
+  if (own.outcome.kind === "failed") {
+    if (own.cancellation === undefined) host.fail(reasonOf(own.outcome.error));
+    // A failure of the turn would undo the compensation that has succeeded.
+    else settled.push(own);
+  }
   const others = settled;
   settled = [];
   if (own.outcome.kind !== "pending") runAll(own.atEnd);
@@ -509,7 +521,7 @@ function replyWith(handler: Handler, value: unknown): void {
 }
 
 /**
- * Ends a handler other than the turn's own. If sending the handler's reply throws, only this handler fails, and the
+ * Ends a handler other than the turn's own, or a cancelled one that has failed. If sending the handler's reply throws, only this handler fails, and the
  * turn still takes effect.
  */
 function finishOther(handler: Handler): void {

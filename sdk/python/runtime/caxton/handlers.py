@@ -336,6 +336,10 @@ def _finish():
             _own.number = _caxton.own_handler()
         _open[_own.number] = _own
         return OPEN
+    if _own.is_cancelled and not _own.task.cancelled() and _own.task.exception() is not None:
+        # A failure of the turn would undo the compensation that has succeeded.
+        _finish_other(_own)
+        return DONE
     # Raises the exception of a handler that has failed. That fails the turn.
     _reply_with_result(_own)
     _own.task = None
@@ -346,19 +350,17 @@ def _finish():
 def _reply_with_result(handler):
     try:
         value = handler.task.result()
-    except (Exception, asyncio.CancelledError) as error:
+    except asyncio.CancelledError:
         if not handler.is_cancelled:
             raise
-        # The turn must not fail, which would undo its compensation. The host answers the sender.
-        if not isinstance(error, asyncio.CancelledError):
-            logging.getLogger("caxton").error("a cancelled handler failed: %s", how_failed(error)[1].decode())
+        # The host answers the sender.
         return
     if handler.message is not None and handler.message.wants_reply and not handler.replied:
         reply(handler, "" if value is None else value)
 
 
 def _finish_other(handler):
-    """Ends a handler other than the turn's own. If it has failed, the turn still takes effect."""
+    """Ends a handler other than the turn's own, or a cancelled one that has failed. If it has failed, the turn still takes effect."""
     global _acting
     how, reason = 0, b""
     try:

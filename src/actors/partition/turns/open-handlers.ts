@@ -106,6 +106,8 @@ export function failHandler(
   const record = envelope && { ...root, envelope, code, reason, attempts, atMs };
   if (record) state.keepDeadLetter(record, isAnswered);
   if (replied) return undefined;
+  // The turn that has failed its own handler ends it once more.
+  handler.replied = true;
   state.completeClient(root, { kind: "failure", code, reason });
   return { handler, code, reason };
 }

@@ -302,12 +302,20 @@ export class TurnContext {
     }
   }
 
-  /** Ends an open handler other than the turn's own. The handler has succeeded if `failure` is undefined. */
+  /**
+   * Ends an open handler, which has succeeded if `failure` is undefined. The turn's own handler can only fail, and only if it is cancelled:
+   * a failure of the turn would undo its compensation.
+   */
   endHandler(number: number, failure?: { readonly code: string; readonly reason: string }): void {
-    if (number === this.ownHandler || !this.isOpen(number)) {
+    const isOwn = number === this.ownHandler;
+    // A replay does not know which handlers were cancelled.
+    const mayFail = this.handler?.isCancelled === true || this.replayState !== undefined;
+    if (!this.isOpen(number) || (isOwn && (failure === undefined || !mayFail))) {
       trap("HOST_CALL_INVALID", `handler ${String(number)} can't be ended`);
     }
-    if (this.acting?.rootSeq === number) this.actFor(this.ownHandler);
+    if (isOwn || this.acting?.rootSeq === number) this.actFor(this.ownHandler);
+    // Its sender gets the failure.
+    if (isOwn) this.replied = true;
     this.ended.add(number);
     const text = Buffer.from(failure?.reason ?? "").subarray(0, REASON_BYTES_MAX);
     const bytes = EFFECT_HANDLER_HEADER_BYTES + text.length;
