@@ -21,6 +21,7 @@ export async function call(url, delayMs) {
 
 /** A message is `verb name argument`. The actor with the key `name` keeps the notes of the job. */
 const TYPESCRIPT = `
+import { TerminalError } from "caxton";
 import { call } from "model";
 const notes = [];
 export async function onMessage({ text, headers }, ctx) {
@@ -65,7 +66,10 @@ export async function onMessage({ text, headers }, ctx) {
     try { await fetch(url("hang")); } finally { await insist(); }
   }
   if (verb === "botch") {
-    try { await fetch(url("hang")); } finally { ctx.send(at(name), "note - sent"); throw new Error("botched"); }
+    try { await fetch(url("hang")); } catch (cause) {
+      ctx.send(at(name), "note - sent");
+      throw argument === "terminal" ? new TerminalError("botched") : new Error("botched", { cause });
+    }
   }
   if (["shield", "saga", "release", "second"].includes(verb)) {
     const pay = async () => { await fetch(url("hang")); await note("paid"); };
@@ -122,7 +126,7 @@ export async function onMessage({ text, headers }, ctx) {
 }`;
 
 const PYTHON = `
-import asyncio, contextlib, time
+import asyncio, caxton, contextlib, time
 
 notes = []
 
@@ -169,7 +173,7 @@ async def handle(message, ctx):
             await fetch("hang")
         finally:
             ctx.send(at(name), "note - sent")
-            raise ValueError("botched")
+            raise (caxton.TerminalError if argument == "terminal" else ValueError)("botched")
     if verb in ("shield", "saga", "release", "second", "last", "standard"):
         async def pay():
             await fetch("hang")
@@ -377,6 +381,8 @@ export function testCancellation(node: KitNode, jobs: Jobs): void {
     expect(await jobs.notes("spoilt-lead", "botching")).toEqual([]);
     expect(await jobs.deadLetters("botching")).toEqual(["MESSAGE_CANCELLED spoilt"]);
     expect(await jobs.start("botch spoilt", "botching")).toMatchObject(failure);
+    expect(await jobs.cancelled("botch refused terminal", "botching")).toMatchObject(failure);
+    expect(await jobs.deadLetters("botching")).toContain("MESSAGE_CANCELLED refused");
   });
 
   const verbs = ["shield", "saga", "release", "second"];

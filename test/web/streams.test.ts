@@ -196,6 +196,10 @@ describe("on one node", () => {
     await until("booked");
     await cancelRequest(urlOf(node, "undone/open"), response.headers["caxton-stream"] as string);
     await expect.poll(async () => (await fetch(urlOf(node, "undone/opened"))).json()).toBe(0);
+    const { stdout } = await runCommand(["dead-letter", "list"], {
+      CAXTON_ENDPOINT: node.endpoint,
+    });
+    expect(stdout).not.toContain("MESSAGE_CANCELLED");
   });
 
   test("the stream of a deleted actor ends with an error, and can't be resumed", async () => {

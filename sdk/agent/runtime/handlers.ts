@@ -202,19 +202,16 @@ function settle(handler: Handler, outcome: Outcome): void {
 }
 
 /**
- * Returns the outcome of a cancelled handler that has thrown. It fails only if its compensation may be incomplete, because packages turn a
- * cancellation into errors of their own. The host answers its sender.
+ * Returns the outcome of a cancelled handler that has thrown. Another error than the cancellation may come from its compensation. But without
+ * shielded code it has none, and packages turn a cancellation into errors of their own. The host answers its sender.
  */
 function stopped(handler: Handler, error: unknown): Outcome {
-  if (!isCancellation(error)) {
-    if (handler.hasShieldedCode) return { kind: "failed", error };
-    log.error("a cancelled handler failed:", error);
-  }
+  if (handler.hasShieldedCode && error !== handler.cancellation!.error)
+    return { kind: "failed", error };
+  if (!wrapsCode(error, CANCELLED_CODE)) log.error("a cancelled handler failed:", error);
   handler.replied = true;
   return { kind: "returned", value: undefined };
 }
-
-const isCancellation = (error: unknown): boolean => wrapsCode(error, CANCELLED_CODE);
 
 /** Continues the open handler to which the host assigned this turn, or work that remains from an ended handler. */
 function goOn(): void {
@@ -507,6 +504,8 @@ export function finish(): number {
     replyWith(own, outcome.value);
     own.outcome = ENDED;
     open.delete(own.number);
+  }
+  if (own.message !== undefined) {
     // The message may be large, and would stay in the memory and its snapshots until the next turn.
     if (acting === own) acting = NO_HANDLER;
     own = chain.owner = NO_HANDLER;

@@ -89,7 +89,8 @@ export function failHandler(
   atMs: number,
 ): BrokenPromise | undefined {
   // Otherwise the sender or an operator might retry the work.
-  const code = handler.isCancelled && cause === "AGENT_FAILED" ? "MESSAGE_CANCELLED" : cause;
+  const code =
+    handler.isCancelled && /^AGENT_(FAILED|REFUSED)$/.test(cause) ? "MESSAGE_CANCELLED" : cause;
   const envelope = letterOf(state, actor, handler, code);
   close(state, actor, handler);
   for (const ask of actor.asks.values()) {

@@ -132,7 +132,7 @@ export class TurnContext {
   refusedGrowth: TurnIncident | undefined;
   /** Numbers of the handlers that had replied when the turn switched to another handler with `actFor`. */
   private readonly repliers = new Set<number>();
-  /** Numbers of the handlers that this turn has ended, except for its own. */
+  /** Numbers of the handlers that this turn has ended, and its own if that has failed. */
   private readonly ended = new Set<number>();
   nowMs = 0;
   sendNo = 0;
@@ -303,14 +303,12 @@ export class TurnContext {
   }
 
   /**
-   * Ends an open handler, which has succeeded if `failure` is undefined. The turn's own handler can only fail, and only if it is cancelled:
-   * a failure of the turn would undo its compensation.
+   * Ends an open handler, which has succeeded if `failure` is undefined. The turn's own handler can only fail. A cancelled one does so,
+   * because a failure of the turn would undo its compensation.
    */
   endHandler(number: number, failure?: { readonly code: string; readonly reason: string }): void {
     const isOwn = number === this.ownHandler;
-    // A replay does not know which handlers were cancelled.
-    const mayFail = this.handler?.isCancelled === true || this.replayState !== undefined;
-    if (!this.isOpen(number) || (isOwn && (failure === undefined || !mayFail))) {
+    if (!this.isOpen(number) || (isOwn && failure === undefined)) {
       trap("HOST_CALL_INVALID", `handler ${String(number)} can't be ended`);
     }
     if (isOwn || this.acting?.rootSeq === number) this.actFor(this.ownHandler);
