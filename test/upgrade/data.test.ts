@@ -9,11 +9,13 @@ import { bytes, manifest, refusal, type Wire } from "../support/wire.ts";
 import { askKeeper, deployKeeper, type KeeperMemory } from "./keeper.ts";
 import { command, deadLettersOf, moduleOf, startNode, temporaryDirectory } from "./nodes.ts";
 import { beginLongContent, expectVersion10, fillVersion10, VERSION_10_SETS } from "./version-10.ts";
+import { fillVersion11, VERSION_11_SETS } from "./version-11.ts";
 import { fillVersion8, VERSION_8_SETS } from "./version-8.ts";
 import {
   CHECKPOINT_11,
   CHECKPOINT_12,
   CHECKPOINT_13,
+  CHECKPOINT_14,
   launcherOf,
   OLDEST,
   OTHER_FORMATS,
@@ -118,15 +120,21 @@ test.for(CASES)(
     const sets = [...SETS, ...(engine === "jetstream" ? await jetStreamSets() : [])];
     const isVersion8 = commit === CHECKPOINT_11;
     const isVersion10 = commit === CHECKPOINT_13;
+    const isVersion11 = commit === CHECKPOINT_14;
     const options = {
       directory: temporaryDirectory(),
-      sets: sets.concat(isVersion8 ? VERSION_8_SETS : [], isVersion10 ? VERSION_10_SETS : []),
+      sets: sets.concat(
+        isVersion8 ? VERSION_8_SETS : [],
+        isVersion10 ? VERSION_10_SETS : [],
+        isVersion11 ? VERSION_11_SETS : [],
+      ),
     };
     const launcher = launcherOf(commit);
     const hasSleepers = commit === CHECKPOINT_12;
     const earlierSets = options.sets.concat(hasSleepers ? SLEEPY : []);
     const earlier = await startNode({ ...options, launcher, sets: earlierSets });
     const expectVersion8 = isVersion8 ? await fillVersion8(earlier) : undefined;
+    const expectVersion11 = isVersion11 ? await fillVersion11(earlier) : undefined;
     if (isVersion10) await fillVersion10(earlier);
     const before = await fill(earlier.wire, launcher);
     if (isVersion10) await beginLongContent(earlier);
@@ -138,6 +146,7 @@ test.for(CASES)(
     const memories = await expectToContinue(upgraded.wire, before);
     await expectVersion8?.(upgraded);
     if (isVersion10) await expectVersion10(upgraded);
+    await expectVersion11?.(upgraded);
     // The next replays have turns of both versions.
     await upgraded.server.kill("SIGKILL");
     expect(await keepers((await startNode(options)).wire, "show")).toEqual(memories);

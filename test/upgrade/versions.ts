@@ -28,6 +28,8 @@ export const CHECKPOINT_11 = "bb98262b";
 export const CHECKPOINT_12 = "a5e7b386";
 /** Checkpoints of version 13, and large contents in parts (cluster version 10). */
 export const CHECKPOINT_13 = "6292ce0c";
+/** Checkpoints of version 14, and cancellations (cluster version 11). */
+export const CHECKPOINT_14 = "c05d058f";
 
 export const RELEASES = [OLDEST, CLUSTER_VERSION_1, PREVIOUS] as const;
 /** One commit for each stored format that is not the format of a release. */
@@ -38,6 +40,7 @@ export const OTHER_FORMATS = [
   CHECKPOINT_11,
   CHECKPOINT_12,
   CHECKPOINT_13,
+  CHECKPOINT_14,
 ] as const;
 
 /** Returns the launcher of a commit. Installs the commit if necessary. */
