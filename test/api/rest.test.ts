@@ -170,6 +170,14 @@ describe("the paths", () => {
     }
   });
 
+  test("cancel a message before it arrives", async () => {
+    const message = { receiver: "default/echo/cancelled", id: "cancelled" };
+    const { json } = await call("POST", "/api/v1/messages:cancel", message);
+    expect(json).toEqual({ outcome: "not-found" });
+    const asked = await call("POST", "/api/v1/messages:ask", { ...message, content: "x" });
+    expect(asked).toMatchObject({ status: 409, json: { code: "MESSAGE_CANCELLED" } });
+  });
+
   test("trace a message", async () => {
     const message = { receiver: "default/echo/traced", id: "traced", content: "x" };
     await call("POST", "/api/v1/messages:ask", message);
