@@ -11,7 +11,8 @@ const IDS = ["a", "b", "c"];
 const SETS = ["storage.sizeBytesMax=4294967296", "limits.memoryBytesMax=6442450944"];
 /** Together they exceed the 64 MB that NATS holds for a connection. */
 const CONTENTS = Array.from({ length: 3 }, () => randomBytes(32 * MIB));
-const timeoutMs = 120_000;
+/** The asks move 384 MiB through the replicas of the log, which takes minutes on two busy cores. */
+const timeoutMs = 480_000;
 
 /** Each content enters at node a, and has an actor on b and one on c. */
 async function start() {
@@ -31,26 +32,30 @@ async function start() {
   return { cluster, trips };
 }
 
-test("asks pass through three nodes, and NATS keeps their connections", async () => {
-  const { cluster, trips } = await start();
-  const client = clientOf(cluster.node("a"), REPEATING);
-  const passed = trips.map(async ({ content, first, second }) => {
-    const reply = await client.ask(first, content, {
-      headers: { do: "ask", to: second },
-      timeoutMs,
+test(
+  "asks pass through three nodes, and NATS keeps their connections",
+  { timeout: timeoutMs },
+  async () => {
+    const { cluster, trips } = await start();
+    const client = clientOf(cluster.node("a"), REPEATING);
+    const passed = trips.map(async ({ content, first, second }) => {
+      const reply = await client.ask(first, content, {
+        headers: { do: "ask", to: second },
+        timeoutMs,
+      });
+      expect(digestOf(reply.bytes)).toBe(digestOf(content));
+      for (const actor of [first, second])
+        expect(await seenBy(client, actor)).toEqual([digestOf(content)]);
     });
-    expect(digestOf(reply.bytes)).toBe(digestOf(content));
-    for (const actor of [first, second])
-      expect(await seenBy(client, actor)).toEqual([digestOf(content)]);
-  });
-  await Promise.all(passed);
-  const lines = [...cluster.nodes.values()].flatMap(({ server }) => server.lines);
-  expect(lines.filter((line) => line.includes("lost the connection to NATS"))).toEqual([]);
-});
+    await Promise.all(passed);
+    const lines = [...cluster.nodes.values()].flatMap(({ server }) => server.lines);
+    expect(lines.filter((line) => line.includes("lost the connection to NATS"))).toEqual([]);
+  },
+);
 
 test.for(["b", "c"])(
   "each is handled once and whole if node %s is killed",
-  { timeout: 240_000 },
+  { timeout: timeoutMs },
   async (killed) => {
     const { cluster, trips } = await start();
     const client = clientOf(cluster.node("a"), REPEATING);

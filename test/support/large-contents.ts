@@ -15,7 +15,7 @@ export async function onMessage({ content, headers }, ctx) {
   if (verb === "mend") return void seen.push("mended");
   seen.push(await digestOf(content));
   if (verb === "echo" || headers["http-path"] === "/echo") return content;
-  if (verb === "ask") return (await ctx.ask(to, content, { headers: { do: "echo" }, timeoutMs: 120000 })).content;
+  if (verb === "ask") return (await ctx.ask(to, content, { headers: { do: "echo" }, timeoutMs: 480000 })).content;
   if (verb === "send") for (const each of ["before", content, "after"]) ctx.send(to, each);
   if (verb === "post") return (await fetch(to, { method: "POST", body: content })).bytes();
   if (verb === "post-and-leave") void fetch(to, { method: "POST", body: content });
