@@ -111,22 +111,34 @@ async function chatWithModel(): Promise<void> {
   });
 }
 
+async function textUntilBreak(
+  body: NonNullable<Response["body"]>,
+  onPart?: (part: string) => Promise<void>,
+): Promise<string> {
+  let text = "";
+  const read = async (): Promise<void> => {
+    for await (const part of body.pipeThrough(new TextDecoderStream())) {
+      text += part;
+      await onPart?.(part);
+    }
+  };
+  await expect(read()).rejects.toThrow("terminated");
+  return text;
+}
+
 async function stopAnswer(chat: string, model: PacedModel): Promise<void> {
   const asked = fetch(`${chat}/messages`, { method: "POST", body: "Count." });
   const call = await model.next();
   call.say("One");
   const { headers, body } = await asked;
   const id = headers.get("caxton-stream")!;
-  let text = "";
-  for await (const part of body!.pipeThrough(new TextDecoderStream())) {
-    text += part;
+  const text = await textUntilBreak(body!, async (part) => {
     if (part.includes("One")) expect(await cancel(`${chat}/messages`, id)).toBe("stopping");
-  }
+  });
   await call.closed;
   expect(text).toMatch(/"One"[^]*event: cancelled/);
-  expect(await (await fetch(`${chat}/answer`, { headers: { "last-event-id": id } })).text()).toBe(
-    text,
-  );
+  const resumed = await fetch(`${chat}/answer`, { headers: { "last-event-id": id } });
+  expect(await textUntilBreak(resumed.body!)).toBe(text);
   expect(await (await fetch(`${chat}/messages`)).json()).toMatchObject({
     messages: [{ content: "Count." }, { role: "assistant", content: "One" }],
     isAnswering: false,

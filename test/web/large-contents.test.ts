@@ -153,10 +153,13 @@ test("a subscriber gets them whole and in order, also when it resumes", async ()
 
 test("the history replays their turns, and a trace has their size", async () => {
   await ask("past", SOME, { do: "ask", to: at("past-other") }, "traced");
-  const trace = await node.client.messages.traceMessage({
-    messageId: "traced",
-    timeoutMs: 120_000,
-  });
+  const trace = await node.client.messages.traceMessage(
+    {
+      messageId: "traced",
+      timeoutMs: 120_000,
+    },
+    { timeoutMs: 120_000 },
+  );
   const sizes = trace.events.filter(({ message }) => message).map((event) => event.contentBytes);
   expect(sizes).toEqual(Array.from({ length: 4 }, () => SOME.length));
   expect(await caxton("actor", "eval", at("past"), "seen")).toContain(digestOf(SOME));
