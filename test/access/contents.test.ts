@@ -349,6 +349,7 @@ test("`agent inspect` shows each key of a manifest", async () => {
     http: [[{ path: "/a7013" }], "a7013"],
     quota: [{ actorsMax: 7014 }, "7014"],
     expireAfterIdleMs: [7_015_000, "7015000"],
+    cancelGraceMs: [7016, "7016"],
     requestsTo: ["handler", 'requests to: +"handler'],
   };
   expect(Object.keys(samples).sort()).toEqual(
