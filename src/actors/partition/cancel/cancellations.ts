@@ -33,7 +33,7 @@ const ENTRY_BYTES = CONTROL_OVERHEAD_BYTES + 2 * SMALL_ENTRY_BYTES;
 
 const NO_CONTENT = new Uint8Array();
 
-/** What the partition remembers of a client's message id. */
+/** The deduplication entry for a client's message id, if there is one. */
 interface ClientId {
   readonly key: string;
   readonly entry: ClientEntry | undefined;
@@ -99,7 +99,7 @@ export class Cancellations {
     });
   }
 
-  /** Returns a function that looks up the message's id among those that the partition remembers. */
+  /** Returns a function that looks up the message's id in the deduplication table. */
   #clientIdOf({ id, sender = "", receiver }: CancelInput): () => ClientId {
     const { state } = this.#host;
     const head = { flags: FLAG_CLIENT, id, sender, receiver };
