@@ -60,6 +60,22 @@ declare module "caxton" {
     readonly cancel?: boolean | undefined;
   }
 
+  export interface TaskOptions extends WaitOptions {
+    /** Maximum time for the whole task, with its wait in the queue and all attempts. Default: no limit. */
+    readonly timeoutMs?: number | undefined;
+    /** Maximum time of one attempt. Default: one hour. */
+    readonly attemptTimeoutMs?: number | undefined;
+    /** Default: 5. With 1, the task runs at most once. May be Infinity. */
+    readonly attemptsMax?: number | undefined;
+    /** Delay before the second attempt. It then doubles, up to a minute. Default: 1,000. */
+    readonly retryDelayMs?: number | undefined;
+    /** Replaces the key that the program gets in each attempt. By default, each task has a key of its own. */
+    readonly idempotencyKey?: string | undefined;
+    readonly contentType?: string | undefined;
+    /** Gets the program's newest progress. Some may be skipped. If it throws, the task is cancelled and rejects with that error. */
+    readonly onProgress?: ((progress: Message) => unknown) | undefined;
+  }
+
   /** Error of an ask without a reply: the other actor failed or does not exist, or the timeout has passed. */
   export class AskError extends Error {
     /** Error code from docs/reference/errors.md, such as ASK_TIMEOUT. */
@@ -165,7 +181,7 @@ declare module "caxton" {
     /** Secret id of this request's response, for `resume`. Undefined if the message is no request of a route. */
     readonly streamId: string | undefined;
     /**
-     * Aborts when the handler's message is cancelled. The handler's asks, sleeps, events and HTTP calls reject then without it, with an
+     * Aborts when the handler's message is cancelled. The handler's asks, tasks, sleeps, events and HTTP calls reject then without it, with an
      * AskError whose code is MESSAGE_CANCELLED. See docs/agents/cancellation.md.
      */
     readonly signal: AbortSignal;
@@ -183,6 +199,11 @@ declare module "caxton" {
      * if there is no reply.
      */
     ask(to: string, content: Content, options?: AskOptions): Promise<Message>;
+    /**
+     * Runs a function in an outside program that serves the queue, and resolves with its result. The task survives crashes, and a failed
+     * attempt is retried. Rejects with an AskError. See docs/agents/tasks.md.
+     */
+    task(queue: string, input?: Content, options?: TaskOptions): Promise<Message>;
     /**
      * Waits for a person or a program outside. The first `POST` to the event's path settles it. Hand out the path
      * before you await the message. The wait may last years, and continues after a crash. The name only appears in

@@ -33,6 +33,7 @@ import { SecretServiceService } from "../../src/gen/caxton/v1/secret.ts";
 import { StateServiceService } from "../../src/gen/caxton/v1/state.ts";
 import { SupervisorServiceService } from "../../src/gen/caxton/v1/supervisor.ts";
 import { AccessServiceService } from "../../src/gen/caxton/v1/access.ts";
+import { TaskServiceService } from "../../src/gen/caxton/v1/task.ts";
 import { TokenServiceService } from "../../src/gen/caxton/v1/token.ts";
 import { CaxtonError, statusError } from "./caxton-error.ts";
 import { Channel, type EventStream } from "./channel.ts";
@@ -43,6 +44,8 @@ import type { Token } from "./headers.ts";
 import { MessageCalls } from "./message-calls.ts";
 import { type ResumingStream, resuming } from "./resuming.ts";
 import { type CallOptions, callsOf } from "./services.ts";
+import type { TaskHandler } from "./task-attempt.ts";
+import { QueueServer, type ServeOptions, type TaskServer } from "./task-server.ts";
 
 const TIMEOUT_MS = 30_000;
 /** Time to wait for a first part after a reply that the events are not known to bring. */
@@ -126,6 +129,7 @@ export class CaxtonClient {
   readonly history;
   readonly deadLetters;
   readonly schedules;
+  readonly tasks;
   readonly flags;
   readonly supervisor;
   readonly node;
@@ -168,6 +172,7 @@ export class CaxtonClient {
     this.history = callsOf(channel, HistoryServiceService);
     this.deadLetters = callsOf(channel, DeadLetterServiceService);
     this.schedules = callsOf(channel, ScheduleServiceService);
+    this.tasks = callsOf(channel, TaskServiceService);
     this.flags = callsOf(channel, FlagServiceService);
     this.supervisor = callsOf(channel, SupervisorServiceService);
     this.node = callsOf(channel, NodeServiceService);
@@ -280,6 +285,11 @@ export class CaxtonClient {
    */
   subscribe(filter: Partial<SubscribeMessagesRequest> = {}): ResumingStream {
     return resuming(this.#channel, this.messages.subscribeMessages, filter);
+  }
+
+  /** Runs the tasks of a queue, whose name has the form `namespace/name`, until `stop`. Keeps the process alive. */
+  serve(queue: string, handler: TaskHandler, options: ServeOptions = {}): TaskServer {
+    return new QueueServer(this.#channel, queue, handler, options);
   }
 
   deploy(

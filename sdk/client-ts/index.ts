@@ -7,3 +7,5 @@ export type { AskOptions, SendOptions } from "./client.ts";
 export { type Content, contentOf, encodeContent } from "./content.ts";
 export { IdSeries } from "./id-series.ts";
 export type { CallOptions } from "./services.ts";
+export { type Task, type TaskHandler, TaskInterruption, TaskRejection } from "./task-attempt.ts";
+export type { ServeOptions, TaskServer } from "./task-server.ts";

@@ -9,7 +9,7 @@ import { CaxtonError } from "./errors.ts";
 /** The formats of releases that had no cluster version. */
 export const FIRST_CLUSTER_VERSION = 1;
 /** The newest cluster version that this release supports. */
-export const CLUSTER_VERSION = 11;
+export const CLUSTER_VERSION = 12;
 
 /** The cluster version from which all nodes know each feature. Earlier nodes would ignore, misread or refuse it. */
 export const SINCE = {
@@ -103,6 +103,9 @@ export const SINCE = {
 
   /** Checkpoint 14. Messages can be cancelled, and asks have their receivers. */
   cancellation: 11,
+
+  /** Checkpoint 15. Asks can be tasks for outside programs. */
+  tasks: 12,
 } as const;
 
 export type ClusterFeature = keyof typeof SINCE;

@@ -46,3 +46,4 @@ export { QuotaAdmin } from "./quotas/quota-admin.ts";
 export { AgentLog, openAgentLog } from "./status/agent-log.ts";
 export { NodeAdmin } from "./status/node-admin.ts";
 export { SlowTurns } from "./status/slow-turns.ts";
+export { QueueAdmin } from "./tasks/queue-admin.ts";

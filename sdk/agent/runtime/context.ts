@@ -9,6 +9,7 @@ import type {
   OutsideEvent,
   Sockets,
   State,
+  TaskOptions,
   WaitOptions,
 } from "caxton";
 import { plainAddress } from "./address.ts";
@@ -32,6 +33,7 @@ import { EventPromise } from "./events.ts";
 import { host } from "./host.ts";
 import { log } from "./log.ts";
 import { nodeHeader, web } from "./requests.ts";
+import { runTask } from "./tasks.ts";
 import { sleep } from "./waits.ts";
 import { wellFormed } from "./well-formed.ts";
 
@@ -176,6 +178,16 @@ export class HandlerContext implements Context {
     if (refusal !== undefined) return Promise.reject(refusal);
     const draft = draftOf(content, REQUEST, withCancelHeaders(options));
     return ask(this.handler, to, draft, timeoutMs || 0, signal).reply;
+  }
+
+  task(queue: string, input?: Content, options: TaskOptions = {}): Promise<Message> {
+    requireAlive(this.handler);
+    if (typeof queue !== "string") throw new TypeError("task() needs the name of a queue");
+    wellFormed(queue, "the queue");
+    const { signal } = options;
+    const refusal = signal?.aborted === true ? (signal.reason as Error) : refusalFor(this.handler);
+    if (refusal !== undefined) return Promise.reject(refusal);
+    return runTask(this.handler, queue, input === undefined ? "" : input, options);
   }
 
   event(name: string, options: WaitOptions & { readonly timeoutMs: number }): OutsideEvent {

@@ -159,6 +159,8 @@ const (
 	WaitKind_WAIT_KIND_RETRY WaitKind = 5
 	// Space in the mailbox of a receiver.
 	WaitKind_WAIT_KIND_MAILBOX WaitKind = 6
+	// The result of a task. The name is its queue.
+	WaitKind_WAIT_KIND_TASK WaitKind = 7
 )
 
 // Enum value maps for WaitKind.
@@ -171,6 +173,7 @@ var (
 		4: "WAIT_KIND_TIMER",
 		5: "WAIT_KIND_RETRY",
 		6: "WAIT_KIND_MAILBOX",
+		7: "WAIT_KIND_TASK",
 	}
 	WaitKind_value = map[string]int32{
 		"WAIT_KIND_UNSPECIFIED": 0,
@@ -180,6 +183,7 @@ var (
 		"WAIT_KIND_TIMER":       4,
 		"WAIT_KIND_RETRY":       5,
 		"WAIT_KIND_MAILBOX":     6,
+		"WAIT_KIND_TASK":        7,
 	}
 )
 
@@ -217,6 +221,7 @@ const (
 	LastingEffectKind_LASTING_EFFECT_KIND_SEND        LastingEffectKind = 1
 	LastingEffectKind_LASTING_EFFECT_KIND_EVENT       LastingEffectKind = 2
 	LastingEffectKind_LASTING_EFFECT_KIND_HTTP        LastingEffectKind = 3
+	LastingEffectKind_LASTING_EFFECT_KIND_TASK        LastingEffectKind = 4
 )
 
 // Enum value maps for LastingEffectKind.
@@ -226,12 +231,14 @@ var (
 		1: "LASTING_EFFECT_KIND_SEND",
 		2: "LASTING_EFFECT_KIND_EVENT",
 		3: "LASTING_EFFECT_KIND_HTTP",
+		4: "LASTING_EFFECT_KIND_TASK",
 	}
 	LastingEffectKind_value = map[string]int32{
 		"LASTING_EFFECT_KIND_UNSPECIFIED": 0,
 		"LASTING_EFFECT_KIND_SEND":        1,
 		"LASTING_EFFECT_KIND_EVENT":       2,
 		"LASTING_EFFECT_KIND_HTTP":        3,
+		"LASTING_EFFECT_KIND_TASK":        4,
 	}
 )
 
@@ -1372,7 +1379,9 @@ type RevertActorResponse struct {
 	// Number of asks, HTTP calls and events for which the actor no longer waits.
 	OpenAsks int64 `protobuf:"varint,12,opt,name=open_asks,json=openAsks,proto3" json:"open_asks,omitempty"`
 	// Set if the actor was reset or restored after `undo_turn`. A revert to this time then undoes the revert, and one to that turn does not.
-	UndoAtMs      *int64 `protobuf:"varint,13,opt,name=undo_at_ms,json=undoAtMs,proto3,oneof" json:"undo_at_ms,omitempty"`
+	UndoAtMs *int64 `protobuf:"varint,13,opt,name=undo_at_ms,json=undoAtMs,proto3,oneof" json:"undo_at_ms,omitempty"`
+	// Tasks that the later turns have queued.
+	Tasks         int64 `protobuf:"varint,14,opt,name=tasks,proto3" json:"tasks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1498,6 +1507,13 @@ func (x *RevertActorResponse) GetUndoAtMs() int64 {
 	return 0
 }
 
+func (x *RevertActorResponse) GetTasks() int64 {
+	if x != nil {
+		return x.Tasks
+	}
+	return 0
+}
+
 // The past state that a revert or a fork gives to an actor.
 type CopiedState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1592,7 +1608,7 @@ type LastingEffect struct {
 	Kind  LastingEffectKind      `protobuf:"varint,1,opt,name=kind,proto3,enum=caxton.v1.LastingEffectKind" json:"kind,omitempty"`
 	Turn  int64                  `protobuf:"varint,2,opt,name=turn,proto3" json:"turn,omitempty"`
 	AtMs  int64                  `protobuf:"varint,3,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
-	// The receiver, the topic, or the method and the URL.
+	// The receiver, the topic, the queue, or the method and the URL.
 	Target string `protobuf:"bytes,4,opt,name=target,proto3" json:"target,omitempty"`
 	// Empty for an event. An HTTP call has it as its Idempotency-Key, unless the agent sets another one.
 	MessageId     string `protobuf:"bytes,5,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
@@ -1900,7 +1916,7 @@ const file_caxton_v1_actor_proto_rawDesc = "" +
 	"\x0eif_incarnation\x18\x05 \x01(\x03H\x01R\rifIncarnation\x88\x01\x01B\n" +
 	"\n" +
 	"\b_if_turnB\x11\n" +
-	"\x0f_if_incarnation\"\xd8\x03\n" +
+	"\x0f_if_incarnation\"\xee\x03\n" +
 	"\x13RevertActorResponse\x12&\n" +
 	"\x05actor\x18\x01 \x01(\v2\x10.caxton.v1.ActorR\x05actor\x12.\n" +
 	"\x06copied\x18\x02 \x01(\v2\x16.caxton.v1.CopiedStateR\x06copied\x12\x1c\n" +
@@ -1918,7 +1934,8 @@ const file_caxton_v1_actor_proto_rawDesc = "" +
 	"\ropen_handlers\x18\v \x01(\x03R\fopenHandlers\x12\x1b\n" +
 	"\topen_asks\x18\f \x01(\x03R\bopenAsks\x12!\n" +
 	"\n" +
-	"undo_at_ms\x18\r \x01(\x03H\x00R\bundoAtMs\x88\x01\x01B\r\n" +
+	"undo_at_ms\x18\r \x01(\x03H\x00R\bundoAtMs\x88\x01\x01\x12\x14\n" +
+	"\x05tasks\x18\x0e \x01(\x03R\x05tasksB\r\n" +
 	"\v_undo_at_ms\"\xb9\x01\n" +
 	"\vCopiedState\x12\x12\n" +
 	"\x04turn\x18\x01 \x01(\x03R\x04turn\x12\x13\n" +
@@ -1957,7 +1974,7 @@ const file_caxton_v1_actor_proto_rawDesc = "" +
 	"ActorOrder\x12\x1b\n" +
 	"\x17ACTOR_ORDER_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12ACTOR_ORDER_NEWEST\x10\x01\x12\x16\n" +
-	"\x12ACTOR_ORDER_OLDEST\x10\x02*\xa6\x01\n" +
+	"\x12ACTOR_ORDER_OLDEST\x10\x02*\xba\x01\n" +
 	"\bWaitKind\x12\x19\n" +
 	"\x15WAIT_KIND_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11WAIT_KIND_HANDLER\x10\x01\x12\x13\n" +
@@ -1965,12 +1982,14 @@ const file_caxton_v1_actor_proto_rawDesc = "" +
 	"\x0eWAIT_KIND_HTTP\x10\x03\x12\x13\n" +
 	"\x0fWAIT_KIND_TIMER\x10\x04\x12\x13\n" +
 	"\x0fWAIT_KIND_RETRY\x10\x05\x12\x15\n" +
-	"\x11WAIT_KIND_MAILBOX\x10\x06*\x93\x01\n" +
+	"\x11WAIT_KIND_MAILBOX\x10\x06\x12\x12\n" +
+	"\x0eWAIT_KIND_TASK\x10\a*\xb1\x01\n" +
 	"\x11LastingEffectKind\x12#\n" +
 	"\x1fLASTING_EFFECT_KIND_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18LASTING_EFFECT_KIND_SEND\x10\x01\x12\x1d\n" +
 	"\x19LASTING_EFFECT_KIND_EVENT\x10\x02\x12\x1c\n" +
-	"\x18LASTING_EFFECT_KIND_HTTP\x10\x032\xc0\a\n" +
+	"\x18LASTING_EFFECT_KIND_HTTP\x10\x03\x12\x1c\n" +
+	"\x18LASTING_EFFECT_KIND_TASK\x10\x042\xc0\a\n" +
 	"\fActorService\x12a\n" +
 	"\n" +
 	"ListActors\x12\x1c.caxton.v1.ListActorsRequest\x1a\x1d.caxton.v1.ListActorsResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/actors\x12k\n" +

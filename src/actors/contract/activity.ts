@@ -34,8 +34,8 @@ export interface Activity {
 }
 
 export interface ActorWait {
-  readonly kind: "handler" | "reply" | "http" | "timer" | "retry" | "mailbox";
-  /** Depends on `kind`: the sender of the handler's message, the HTTP receiver, the timer's id, or the agent whose mailbox is full. */
+  readonly kind: "handler" | "reply" | "http" | "task" | "timer" | "retry" | "mailbox";
+  /** Depends on `kind`: the sender of the handler's message, the HTTP receiver, the task's queue, the timer's id, or the agent whose mailbox is full. */
   readonly name: string;
   /** Id of the message whose handler is waiting. Empty if the wait belongs to no handler. */
   readonly messageId: string;

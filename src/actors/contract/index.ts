@@ -179,6 +179,15 @@ export type {
   RevertResult,
   TakenBack,
 } from "./replacements.ts";
+export type {
+  OfferedTask,
+  OpenTask,
+  ProgramEvents,
+  ProgramOffer,
+  ProgramSession,
+  QueueInfo,
+  QueueOperations,
+} from "./queues.ts";
 export type { ScriptResult, ShownValue, Variable } from "./scripts.ts";
 export type { LostData, UpgradePreview, VariablesReport } from "./upgrades.ts";
 export type {

@@ -13,6 +13,7 @@ import type { FlagOperations } from "./flags.ts";
 import type { OutputOperations } from "./outputs.ts";
 import type { NamespaceOperations } from "./namespaces.ts";
 import type { QuotaOperations } from "./quotas.ts";
+import type { QueueOperations } from "./queues.ts";
 import type { PauseOperations } from "./pause.ts";
 import type { MessageOperations } from "./messages.ts";
 import type { AgentOperations, ScheduleOperations } from "./agents.ts";
@@ -40,6 +41,7 @@ export interface NodeKernel {
   readonly replacements: ReplacementOperations;
   readonly deadLetters: DeadLetterOperations;
   readonly schedules: ScheduleOperations;
+  readonly queues: QueueOperations;
   readonly flags: FlagOperations;
   readonly node: NodeOperations;
   readonly backups: BackupOperations;

@@ -4,10 +4,10 @@ import type { PastMoment } from "./past.ts";
 
 /** An external effect of the actor, which a revert can't undo. */
 export interface LastingEffect {
-  readonly kind: "send" | "reply" | "event" | "http";
+  readonly kind: "send" | "reply" | "event" | "http" | "task";
   readonly turn: number;
   readonly atMs: number;
-  /** The receiver, the topic, or the method and the URL. */
+  /** The receiver, the topic, the queue, or the method and the URL. */
   readonly target: string;
   /** Empty for an event. For an HTTP call, this is the `Idempotency-Key`. */
   readonly messageId: string;

@@ -43,6 +43,7 @@ export {
 } from "./newest-checkpoint.ts";
 export {
   nodeIdentity,
+  keyOfCall,
   positionIdentityOf,
   sendNoMinOf,
   wrongPartitionCount,

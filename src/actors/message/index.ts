@@ -18,6 +18,7 @@ export {
   partitionOfReceiver,
   plainAddress,
   splitAgent,
+  textHash,
   unescapeAddress,
 } from "./address.ts";
 export type { AgentRefusal } from "./agent-refusal.ts";
@@ -105,6 +106,8 @@ export type { Message } from "./message.ts";
 export { type AfterRestore, doubtUntilMs, OLD_WORK_HEADER, type Resumption } from "./old-work.ts";
 export { ASK_AT_DEADLINE, TIMER_AT_DUE, TIMER_AT_PAYLOAD } from "./older-effects.ts";
 export { HTTP_CONTENT_TYPE, RESERVED_NAMESPACE, servedByNode } from "./served-by-node.ts";
+export { TASK_ADDRESS } from "./task-headers.ts";
+export { QUEUE_NAME, QUEUE_NAME_RULE } from "./task-options.ts";
 export {
   CLOSE_REASON_BYTES_MAX,
   CLOSE_UNKNOWN,

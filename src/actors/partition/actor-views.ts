@@ -3,6 +3,7 @@ import { DATE_MS_MAX } from "../../base/timer-delay.ts";
 import type { ActorWait } from "../contract/activity.ts";
 import type { ActivityOrder, ActorInfo, ActorStatus } from "../contract/actors.ts";
 import { envelopeParts, receiverOf } from "../message/envelope.ts";
+import { queueNameOf } from "../message/task-options.ts";
 import type { BlobReading } from "./state/index/reading.ts";
 import { findActor, type FoundActor, standInsOf } from "./sleep/stand-ins.ts";
 import { listSleepers } from "./sleep/stored-sleeper.ts";
@@ -260,9 +261,10 @@ function* waits(actor: Actor, clock: PartitionProcessor["clock"]): Generator<Act
   for (const { root, rootSeq } of actor.handlers.values()) {
     yield wait("handler", headOf(root.envelope).sender, rootSeq, Infinity);
   }
-  for (const { request, rootSeq, deadlineMs } of actor.asks.values()) {
-    const server = request && headOf(request.envelope).receiver;
-    yield wait(request ? "http" : "reply", server ?? "", rootSeq, deadlineMs - servedMs);
+  for (const { request, task, rootSeq, deadlineMs } of actor.asks.values()) {
+    const name = request ? headOf(request.envelope).receiver : task && queueNameOf(task.envelope);
+    const kind = request ? "http" : task ? "task" : "reply";
+    yield wait(kind, name ?? "", rootSeq, deadlineMs - servedMs);
   }
   for (const { id, rootSeq, dueMs } of actor.timers.values()) {
     yield wait("timer", String(id), rootSeq, dueMs - clock.elapsedMs());

@@ -27,6 +27,7 @@ import {
 import { announceRestore, resetRestorePoint } from "./state/restore-point.ts";
 import type { Control, SkipLost } from "./control.ts";
 import { Outbox } from "./state/outbox.ts";
+import { applyTaskControl } from "./state/pending-task.ts";
 import { dropSleepers, markErased } from "./state/sleepers.ts";
 import { ALL_HANDLERS, disableAwaitedTimers, failHandlers } from "./turns/open-handlers.ts";
 import { AGENT_DELETED } from "./state/dead-letter-store.ts";
@@ -88,6 +89,12 @@ export function applyControl(
       break;
     case "http-leaving":
       state.recordDeparture(control.ask, control.isUndone !== true);
+      break;
+    case "task-start":
+    case "task-release":
+    case "task-retry":
+    case "task-progress":
+      applyTaskControl(state.asks, control);
       break;
     case "clock-set":
     case "digest":

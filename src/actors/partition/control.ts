@@ -6,6 +6,7 @@ import type { CancelControl } from "./cancel/apply-cancel.ts";
 import type { DigestBounds, StateDigest } from "./checkpoint/state-digest.ts";
 import type { NamespacesControl } from "./state/namespace-rules.ts";
 import type { PartitionState } from "./state/partition-state.ts";
+import type { TaskControl } from "./state/pending-task.ts";
 import type { RestorePointsDrop } from "./state/restore-point.ts";
 import type { StateSettings } from "./state/state-settings.ts";
 import type { TurnControl } from "./turns/turn-host.ts";
@@ -60,6 +61,7 @@ type ControlOfKind =
       readonly reason: string;
     }
   | CancelControl
+  | TaskControl
   /** Fails all open handlers of the actor, or only the cancelled one whose `rootSeq` is `handler`. */
   | {
       readonly kind: "end-handlers";
@@ -195,6 +197,10 @@ const FEATURES: Readonly<Record<Control["kind"], ClusterFeature | "always">> = {
   settings: "loggedLimits",
   digest: "stateDigests",
   cancel: "cancellation",
+  "task-start": "tasks",
+  "task-release": "tasks",
+  "task-retry": "tasks",
+  "task-progress": "tasks",
   "restore-points-drop": "restorePointsByDeployment",
 };
 

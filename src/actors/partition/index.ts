@@ -93,6 +93,17 @@ export {
   TurnIndex,
 } from "./state/turn-index.ts";
 export { TURN_METRICS_LENGTH, turnCounts } from "./state/turn-metrics.ts";
+export {
+  type AttemptEnd,
+  CLAIM_TASKS_MAX,
+  type ClaimedTask,
+  type LeaseReport,
+  type ProgramStatus,
+  type QueueShare,
+  type TaskContent,
+  type TaskFacts,
+  type TaskWatch,
+} from "./tasks/task-protocol.ts";
 export { HostFailure } from "./turns/host-failures.ts";
 export { replayedHandler, replayHandlers } from "./turns/open-handlers.ts";
 export type { RehearsedActor } from "./turns/rehearsals.ts";

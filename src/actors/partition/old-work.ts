@@ -58,7 +58,7 @@ export class OldWork {
   #lastSeq = 0;
   /** For each old timer, the earliest time at which it can have fired on the old server. */
   readonly #timers = new WeakMap<Actor, Map<bigint, number>>();
-  /** Old asks by number, with true for an HTTP call. The response to such a call is always old, but an actor's reply is old only if old work sent it. */
+  /** Old asks by number, with true for an HTTP call, a task or its progress. The answer to such a call is always old, but an actor's reply is old only if old work sent it. */
   readonly #asks = new Map<number, boolean>();
   /** `seq` of the messages that are retries of old dead letters. */
   readonly #retries = new Set<number>();
@@ -91,9 +91,10 @@ export class OldWork {
     const restore = this.#restore;
     if (restore === undefined) return;
     this.#lastSeq = state.lastSeq;
-    for (const { number, request } of state.asks.values()) {
-      if (request === undefined) this.#asks.set(number, false);
-      else if (isOldCall(restore, request.envelope)) this.#asks.set(number, true);
+    for (const { number, request, task } of state.asks.values()) {
+      const call = request ?? task;
+      if (call === undefined) this.#asks.set(number, false);
+      else if (isOldCall(restore, call.envelope)) this.#asks.set(number, true);
     }
     // If turns have run since the restore, old work may have set any timer. Its remaining delay is then counted from `cutMs` instead of from now.
     const isUntouched = state.time.lastNowMs < restore.restoredAtMs;
@@ -199,7 +200,7 @@ export class OldWork {
         const envelope = at + EFFECT_ASK_HEADER_BYTES;
         const number = Number(effects.readBigUInt64LE(envelope + AT_CORRELATION));
         if (isMarked) markAsOld(effects, envelope);
-        if (isOld) this.#asks.set(number, servedByNode(effects, envelope) === "http");
+        if (isOld) this.#asks.set(number, (servedByNode(effects, envelope) ?? "event") !== "event");
         if (isMixed || !isOld) mixed.began(actor, number, isMixed);
       } else if (kind === EFFECT_TIMER_SET) {
         const id = effects.readBigUInt64LE(at + EFFECT_TIMER_AT_ID);

@@ -48,6 +48,7 @@ import { dropRestorePoint, pointsToDrop, type RestorePointsDrop } from "./state/
 import { Upgrades } from "./turns/upgrades.ts";
 import { Cancellations } from "./cancel/cancellations.ts";
 import { OldWork } from "./old-work.ts";
+import { TaskQueues } from "./tasks/task-queues.ts";
 import { OwnerLimits } from "./owner-limits.ts";
 import { type ControlDone, followUp, writeControl } from "./write-control.ts";
 
@@ -86,6 +87,7 @@ export class PartitionProcessor {
   readonly replacements = new Replacements(this);
   readonly oldWork = new OldWork(this);
   readonly cancellations = new Cancellations(this);
+  readonly tasks = new TaskQueues(this);
   readonly ownerLimits = new OwnerLimits(this);
   readonly crashSuspects: CrashSuspects;
   readonly pressure: BackPressure;
@@ -171,6 +173,7 @@ export class PartitionProcessor {
     this.ownerLimits.opened();
     this.ports.mailboxLevels.clear(this.id);
     this.oldWork.opened();
+    this.tasks.resume();
     if (!wasClean) this.crashSuspects.suspectPending();
     for (const actor of this.state.actors) {
       this.upgrades.review(actor);
@@ -198,6 +201,7 @@ export class PartitionProcessor {
       upgrades.nextTickMs,
       turns.endings.nextTickMs,
       this.cancellations.handlers.nextTickMs,
+      this.tasks.nextTickMs,
     );
     const dueMs = Math.min(
       isPaused ? Infinity : timerQueue.minKey,
@@ -219,7 +223,7 @@ export class PartitionProcessor {
     return Math.max(time.entryMs, time.elapsedMs) + QUIET_MS_MAX;
   }
 
-  /** Handles everything that is due: delayed retries, timers, cancellations, and the deadlines of asks, upgrades and `destroy`. */
+  /** Handles everything that is due: delayed retries, timers, cancellations, leases, and the deadlines of asks, upgrades and `destroy`. */
   tick(): void {
     const servedMs = this.clock.servedMs();
     this.crashSuspects.tick();
@@ -231,6 +235,7 @@ export class PartitionProcessor {
       this.expireAsks(servedMs);
     }
     this.cancellations.tick();
+    this.tasks.tick(servedMs);
     const isQuiet = this.clock.elapsedMs() >= this.quietEndMs && !this.frames.hasWaiting;
     if (isQuiet) this.control({ kind: "clock-set" });
   }
@@ -272,6 +277,7 @@ export class PartitionProcessor {
         state.askDeadlines.push(servedMs + graceMs, ask.number);
         continue;
       }
+      if (this.tasks.expire(ask)) continue;
       ask.countTimeout?.();
       this.mail.failures.failAsk(
         ask.actor,

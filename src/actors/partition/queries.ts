@@ -22,6 +22,7 @@ import { mustRestore } from "./state/pending-restore.ts";
 import type { PartitionProcessor } from "./processor.ts";
 import { flagGenerationOf } from "./state/flags/agent-flags.ts";
 import type { PartitionState } from "./state/partition-state.ts";
+import { censusOf, oldestTasks, queueShares } from "./tasks/task-views.ts";
 import { countTimeout } from "./turns/turn-usage.ts";
 import type {
   AgentShareInfo,
@@ -46,7 +47,8 @@ export type WorkerQueryKind =
   | "renewal-obstacles"
   | "replaceable"
   | "stall"
-  | "status";
+  | "status"
+  | "task-watch";
 
 type StateKind = Exclude<QueryKind, WorkerQueryKind | ReadingKind>;
 
@@ -84,6 +86,9 @@ const ANSWERS: {
     const { incarnation, upTo, upToS, floor } = state.stream;
     return { incarnation, upTo, upToS, floor };
   },
+  queues: queueShares,
+  tasks: oldestTasks,
+  "task-census": censusOf,
   supervisor: (processor, { actorsMax }) => supervisorNode(processor, actorsMax),
 };
 

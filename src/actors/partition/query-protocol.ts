@@ -18,6 +18,7 @@ import type { WaitingWork } from "../contract/pause.ts";
 import type { RehearsedActor } from "./turns/rehearsals.ts";
 import type { CancelInput } from "../contract/messages.ts";
 import type { CancelAnswer } from "./cancel/cancellations.ts";
+import type { TaskCommands, TaskReads } from "./tasks/task-protocol.ts";
 import type { Refusal } from "./intake/admission.ts";
 
 interface OfActor {
@@ -90,11 +91,11 @@ interface Commands {
   "quota-grants": [QuotaGrants, undefined];
 }
 
-type Requests = Reads & Commands;
+type Requests = Reads & Commands & TaskReads & TaskCommands;
 
 export type QueryKind = keyof Requests;
 
-export type CommandKind = keyof Commands;
+export type CommandKind = keyof Commands | keyof TaskCommands;
 
 export type Query<K extends QueryKind = QueryKind> = {
   [Kind in K]: Requests[Kind][0] & {

@@ -35,6 +35,15 @@ const CHANGES_SLEEPERS: ReadonlySet<Control["kind"]> = new Set([
   "unpin",
 ]);
 
+/** Entries that may resume an agent, or end a quarantine without ending the actor's asks. */
+const ENDS_UNAVAILABILITY: ReadonlySet<Control["kind"]> = new Set([
+  "deploy",
+  "resume",
+  "release",
+  "reset",
+  "restore",
+]);
+
 /** Entries that may turn the work of actors into dead letters, or end a quarantine. */
 const NEEDS_TIME: ReadonlySet<Control["kind"]> = new Set([
   "deploy",
@@ -86,6 +95,7 @@ export function carryOut(host: PartitionProcessor, control: Control): void {
   if (CHANGES_SLEEPERS.has(control.kind))
     host.onChange?.("agent" in control ? control.agent : undefined);
   host.mail.http.changed(asksAffectedBy(host, control));
+  if (ENDS_UNAVAILABILITY.has(control.kind)) host.tasks.availabilityChanged();
   host.oldWork.controlled(control, follow.deliveries);
   followUp(host, follow);
   host.crashSuspects.review();

@@ -37,6 +37,16 @@ const HANDLERS: Handlers = {
     ports.partition(query.partition).processor.replacements.replace(query, reply),
   cancel: (query, ports, reply) =>
     ports.partition(query.partition).processor.cancellations.cancel(query, reply),
+  "task-watch": (query, ports, reply) =>
+    ports.partition(query.partition).processor.tasks.watch(query, reply),
+  "task-claim": (query, ports, reply) =>
+    ports.partition(query.partition).processor.tasks.claim(query, reply),
+  "task-reports": (query, ports, reply) =>
+    ports.partition(query.partition).processor.tasks.attempts.report(query, reply),
+  "task-program": (query, ports, reply) => {
+    const { tasks, clock } = ports.partition(query.partition).processor;
+    reply(tasks.programs.update(query, clock.servedMs()));
+  },
   rehearse: ({ partition, revision, actorsMax }, ports, reply) => {
     const { processor } = ports.partition(partition);
     processor.rehearsals.start(processor.ports.revision(revision), actorsMax, reply);

@@ -270,6 +270,7 @@ export class Shard {
         this.afterRestore = message.restore;
         for (const { processor, upkeep } of this.partitions.values()) {
           processor.oldWork.pauseEnded();
+          processor.tasks.pauseEnded();
           upkeep.background.review();
         }
         this.schedulePump();

@@ -73,5 +73,5 @@ export class Policy {
 
   /** Returns undefined if there is no such role. */
   readonly permissionsOf = (role: string): readonly Permission[] | undefined =>
-    BUILT_IN_ROLES.get(role) ?? this.roles.find(role)?.permissions;
+    this.roles.find(role)?.permissions ?? BUILT_IN_ROLES.get(role);
 }

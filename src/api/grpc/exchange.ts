@@ -9,7 +9,6 @@
  *    A further reply is replaced by a failure. Large replies are counted apart and have more space, because a single one
  *    can exceed these limits while the client reads it.
  */
-import type { Http2Session, ServerHttp2Stream } from "node:http2";
 import type { ServerDuplexStream } from "@grpc/grpc-js";
 import { afterEffect, CaxtonError } from "../../base/errors.ts";
 import type {
@@ -18,14 +17,13 @@ import type {
   ExchangeMessagesResponse,
   MessageAnswer,
 } from "../../gen/caxton/v1/message.ts";
-import type { ReceivedBody } from "../http/receiving.ts";
 import { BATCH_CALLS_MAX, batchBytesMax } from "../http/request-size.ts";
 import type { OpenCall } from "../open-calls.ts";
 import { type ApiContext, type IncomingCall, nodeIsStopping } from "../request.ts";
 import { encodeFailure } from "../service/encode-failure.ts";
 import { makeCall } from "../service/message-batches.ts";
 import { LOGIN } from "../pipeline.ts";
-import { encodedBytesOf } from "./decode.ts";
+import { RequestStream } from "./request-stream.ts";
 
 /** Size at which a response takes no further answer. Clients of gRPC accept 4 MiB by default. */
 const RESPONSE_BYTES = 1024 * 1024;
@@ -40,12 +38,7 @@ const CALL_BYTES = 128;
 const ANSWER_BYTES = 64;
 const REPLY_BYTES = 512;
 const FAILURE_BYTES = 1024;
-/** Bytes that gRPC puts before each request. */
-const PREFIX_BYTES = 5;
 const RETRY_AFTER_MS = 1000;
-/** Flow control window of HTTP/2 on a connection that an admitted caller has opened a stream on. */
-const WINDOW_BYTES = 1024 * 1024;
-const widened = new WeakSet<Http2Session>();
 
 export type ExchangeStream = ServerDuplexStream<
   ExchangeMessagesRequest | CaxtonError,
@@ -69,7 +62,7 @@ export class Exchange {
   readonly #stream: ExchangeStream;
   readonly #ports: ExchangePorts;
   readonly #limits: ExchangeLimits;
-  readonly #received: ReceivedBody;
+  readonly #requests: RequestStream;
   readonly #leave: () => void;
   #unanswered = 0;
   #sendBytes = 0;
@@ -93,14 +86,7 @@ export class Exchange {
       batchCallsMax: BATCH_CALLS_MAX,
       batchBytesMax: batchBytesMax(config.current.limits),
     };
-    const http2 = http2StreamOf(stream);
-    this.#received = receiving.begin((error) => {
-      this.#end(error);
-      // The status can't leave if the client does not read, and grpc-js would keep the requests until then.
-      setTimeout(() => http2.close(), RETRY_AFTER_MS).unref();
-    });
-    widenWindow(http2.session);
-    http2.on("data", (chunk: Buffer) => this.#received.add(chunk.length));
+    this.#requests = new RequestStream(stream, receiving, (error) => this.#end(error));
     // When the node stops, the first of these is ended at once, and the second after api.drainMs.
     const taking: OpenCall = { isStream: true, end: (error) => this.#refuse(error) };
     const answering: OpenCall = { isStream: false, end: (error) => this.#end(error) };
@@ -108,7 +94,7 @@ export class Exchange {
     openCalls.add(answering);
     const unwatch = pipeline.watch(LOGIN, ports.incoming(), (error) => this.#refuse(error));
     this.#leave = () => {
-      this.#received.end();
+      this.#requests.end();
       unwatch();
       openCalls.remove(taking);
       openCalls.remove(answering);
@@ -117,8 +103,6 @@ export class Exchange {
 
   start(): void {
     const stream = this.#stream;
-    // grpc-js would read 16 requests ahead of a paused stream, and has no option for that.
-    (stream as unknown as ReadAhead)._readableState.highWaterMark = 1;
     stream.once("close", () => {
       this.#end(undefined);
       this.#release(this.#unread);
@@ -143,7 +127,7 @@ export class Exchange {
     }
     this.#hasTakenCalls = true;
     const { api } = this.#ports;
-    this.#received.add(-(PREFIX_BYTES + encodedBytesOf(request)));
+    this.#requests.taken(request);
     const incoming = this.#ports.incoming();
     const refusal = (this.#refusal ??= api.gate.refusalOf(incoming.caller));
     const batch = { api, incoming, refusal, answered: this.#answered.bind(this) };
@@ -254,29 +238,6 @@ export class Exchange {
     this.#ports.end(error && this.#hasTakenCalls ? afterEffect(error) : error);
     this.#leave();
   }
-}
-
-interface ReadAhead {
-  readonly _readableState: { highWaterMark: number };
-}
-
-interface InnerCall {
-  readonly stream?: ServerHttp2Stream;
-  readonly nextCall: InnerCall;
-}
-
-/** grpc-js has no public way to the bytes of a call. With an interceptor, there is one more call in between. */
-function http2StreamOf(stream: ExchangeStream): ServerHttp2Stream {
-  const { call } = stream as unknown as { call: InnerCall };
-  return call.stream ?? call.nextCall.stream!;
-}
-
-/** With the default of 64 KiB, a client could send only about 200 small messages in each round trip. */
-function widenWindow(session: Http2Session | undefined): void {
-  if (session === undefined || session.closed || session.destroyed || widened.has(session)) return;
-  widened.add(session);
-  session.settings({ initialWindowSize: WINDOW_BYTES });
-  session.setLocalWindowSize(WINDOW_BYTES);
 }
 
 const sizeOf = (bytes: number): keyof AnswerBytes => (bytes > UNREAD_BYTES_MAX ? "large" : "small");

@@ -19,6 +19,7 @@ import { type Admission, admissionOf } from "./admission.ts";
 import { requestOf } from "./decode.ts";
 import { toServiceError } from "./errors.ts";
 import { Exchange, type ExchangeStream } from "./exchange.ts";
+import { TaskStream, type TaskStreamCall } from "./task-stream.ts";
 
 export function handlersOf(
   api: ApiContext,
@@ -27,7 +28,7 @@ export function handlersOf(
   const handlers = Object.entries(definition).map(([name, described]) => {
     const { path, requestStream, responseStream } = described;
     const method = path.split("/").at(-1)!;
-    if (requestStream) return [name, exchanging(api, method)];
+    if (requestStream) return [name, (name === "serveTasks" ? serving : exchanging)(api, method)];
     const handler = responseStream
       ? streaming(api, method, methods[name] as GuardedStream<unknown, unknown>)
       : unary(api, method, methods[name] as GuardedUnary<unknown, unknown>);
@@ -148,6 +149,14 @@ function exchanging(api: ApiContext, method: string) {
     const incoming = (): IncomingCall => ({ ...callInfo(admission, stream), traceparent });
     const end = endOnce(stream, admission.record);
     new Exchange(stream, { api, unread, incoming, end }).start();
+  };
+}
+
+function serving(api: ApiContext, method: string) {
+  return (stream: TaskStreamCall): void => {
+    const admission = admissionOf(api, method, stream);
+    const end = endOnce(stream, admission.record);
+    new TaskStream(stream, { api, call: callInfo(admission, stream), end }).start();
   };
 }
 

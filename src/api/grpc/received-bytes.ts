@@ -7,10 +7,15 @@ import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from "nod
 import type { CaxtonError } from "../../base/errors.ts";
 import { newTraceId } from "../../base/tracing/trace.ts";
 import { MessageServiceService } from "../../gen/caxton/v1/message.ts";
+import { TaskServiceService } from "../../gen/caxton/v1/task.ts";
 import type { Receiving } from "../http/receiving.ts";
 import { refusal } from "../service/validate.ts";
 import { toServiceError } from "./errors.ts";
 
+const REQUEST_STREAMS: ReadonlySet<string | undefined> = new Set([
+  MessageServiceService.exchangeMessages.path,
+  TaskServiceService.serveTasks.path,
+]);
 const STREAMS = "http2.server.stream.created";
 /** Maximum number of bytes that one compressed byte can become (https://zlib.net/zlib_tech.html). */
 const DEFLATE_FACTOR = 1032;
@@ -34,8 +39,8 @@ export function countReceivedBytes(receiving: Receiving, requestBytesMax: number
   const begin = (message: unknown): void => {
     const { stream, headers } = message as StreamCreated;
     const isCompressed = (headers["grpc-encoding"] ?? "identity") !== "identity";
-    if (headers[":path"] === MessageServiceService.exchangeMessages.path) {
-      // exchange.ts counts the bytes of this stream. It could not know what they become.
+    if (REQUEST_STREAMS.has(headers[":path"])) {
+      // request-stream.ts counts the bytes of this stream. It could not know what they become.
       if (isCompressed) refuse(stream, refusal({ at: "grpc-encoding", message: NOT_COMPRESSED }));
       // Ends the stream of a client that does not close its side. The status is not sent yet when the answers are.
       stream.once("finish", () => setTimeout(() => stream.close(), HELD_AFTER_MS).unref());

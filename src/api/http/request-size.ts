@@ -28,6 +28,7 @@ const OUTER_FIELDS = new Map<string, readonly number[]>([
   ...Array.from(WITH_CODE, (method) => [method, [3]] as const),
   ["SendMessage", [1]],
   ["Ask", [1]],
+  ["ServeTasks", [9]],
   ...Array.from(BATCHES, (method) => [method, [1, 2]] as const),
 ]);
 const QUOTE = 0x22;
@@ -110,7 +111,7 @@ function jsonContentBytesMax({ messageBytesMax }: NodeLimits): number {
 
 /** Throws if a protobuf request has more fields than any valid request. Also throws if it is malformed. */
 export function checkFields(method: string, request: Uint8Array, config: LiveConfig): void {
-  const fieldsMax = BATCHES.has(method) ? BATCH_FIELDS_MAX : FIELDS_MAX;
+  const fieldsMax = BATCHES.has(method) || method === "ServeTasks" ? BATCH_FIELDS_MAX : FIELDS_MAX;
   if (BATCHES.has(method)) checkBatchCalls(callsIn(request));
   // A field has two bytes or more.
   if (request.length < 2 * fieldsMax) return;
@@ -167,6 +168,7 @@ function limitOf(method: string, encoding: Encoding, limits: NodeLimits): SizeLi
       return { bytesMax, code: "MESSAGE_TOO_LARGE" };
     }
     case "BatchMessages":
+    case "ServeTasks":
     case "ExchangeMessages": {
       const bytesMax = isJson ? jsonContentBytesMax(limits) + FIELDS_BYTES : batchBytesMax(limits);
       return { bytesMax, code: "REQUEST_TOO_LARGE" };

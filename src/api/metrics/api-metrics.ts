@@ -7,6 +7,7 @@ import {
   NODE_COMPONENTS,
   type NodeStatus,
   type PartitionStatus,
+  type QueueInfo,
   type QuotaUse,
 } from "../../actors/contract/index.ts";
 import type { EndedHttpCall } from "../../actors/egress/index.ts";
@@ -19,6 +20,7 @@ import { CAPACITY_METRICS } from "./capacity-metrics.ts";
 import { ClusterMetrics } from "./cluster-metrics.ts";
 import type { CountedHistogram } from "./counted-histogram.ts";
 import { HttpCallMetrics } from "./http-call-metrics.ts";
+import { QueueMetrics } from "./queue-metrics.ts";
 import { registerQuotaMetrics } from "./quota-metrics.ts";
 import { RateMetrics } from "./rate-metrics.ts";
 import { type ReadMetric, register } from "./read-metric.ts";
@@ -36,6 +38,7 @@ export class ApiMetrics implements KernelWatcher {
   readonly cluster = new ClusterMetrics(this.#registry);
   readonly rates = new RateMetrics(this.#registry);
   readonly sockets = new SocketMetrics(this.#registry);
+  readonly queues = new QueueMetrics(this.#registry);
   readonly audit = new AuditMetrics(this.#registry);
   readonly archive = new ArchiveMetrics(this.#registry);
   readonly #requests = new RequestDurations();
@@ -225,7 +228,9 @@ export class ApiMetrics implements KernelWatcher {
     status: NodeStatus | undefined,
     agents: readonly AgentCounts[] | undefined,
     uses?: ReadonlyMap<string, QuotaUse>,
+    queues?: readonly QueueInfo[],
   ): Promise<string> {
+    if (queues !== undefined) this.queues.set(queues);
     if (uses !== undefined) this.#setQuotas(uses);
     if (status !== undefined) {
       for (const update of this.#kernelMetrics) update(status);

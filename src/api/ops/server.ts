@@ -98,15 +98,16 @@ async function answerMetrics(
   const caller = await pipeline.admit(credentialsIn(request), origin);
   return pipeline.run(METRICS, { caller, origin }, async () => {
     const { kernel } = readiness;
-    const [status, agents, uses] = await Promise.all([
+    const [status, agents, uses, queues] = await Promise.all([
       kernel?.node.status().catch(() => undefined),
       kernel?.node.agentCounts().catch(() => undefined),
       kernel?.quotas.useOnNode(),
+      kernel?.queues.list(true).catch(() => undefined),
     ]);
     return {
       status: 200,
       contentType: metrics.contentType,
-      body: await metrics.render(status, agents, uses),
+      body: await metrics.render(status, agents, uses, queues),
     };
   });
 }

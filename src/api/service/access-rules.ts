@@ -19,6 +19,7 @@ import type { ScheduleServiceService } from "../../gen/caxton/v1/schedule.ts";
 import type { SecretServiceService } from "../../gen/caxton/v1/secret.ts";
 import type { StateServiceService } from "../../gen/caxton/v1/state.ts";
 import type { SupervisorServiceService } from "../../gen/caxton/v1/supervisor.ts";
+import type { ServeTasksRequest, TaskServiceService } from "../../gen/caxton/v1/task.ts";
 import type { TokenServiceService } from "../../gen/caxton/v1/token.ts";
 import type { Grant } from "../auth/rights.ts";
 import { actorAt, type Resource, resourceAt, SERVER } from "../auth/scope.ts";
@@ -206,6 +207,22 @@ export const SCHEDULE_RULES: AccessRules<ScheduleServiceService> = {
   resumeSchedule: scheduling,
   triggerSchedule: scheduling,
 };
+
+/** A queue belongs to all agents of its namespace, so a grant for one agent is not enough. */
+export const TASK_RULES: AccessRules<TaskServiceService> = {
+  listQueues: {
+    ...list("agents.view", selected),
+    filter: ({ queues }, { rights }) => ({
+      queues: queues.filter((each) => rights.allows("agents.view", inNamespace(each))),
+    }),
+  },
+  listTasks: read("contents.read", inNamespace),
+};
+
+/** Returns the access of a stream of ServeTasks. */
+export function servingIn({ namespace, queue }: ServeTasksRequest): Access {
+  return { kind: "read", permission: "tasks.serve", resource: { namespace }, detail: queue };
+}
 
 export const FLAG_RULES: AccessRules<FlagServiceService> = {
   listFlags: {

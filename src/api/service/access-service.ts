@@ -3,6 +3,7 @@ import {
   isPermission,
   type Permission,
   PERMISSIONS,
+  REPLACEABLE_ROLES,
 } from "../../base/access/permissions.ts";
 import { canonicalSubject, SUBJECT_FORMS } from "../../base/access/subject.ts";
 import { didYouMean } from "../../base/config/nearest.ts";
@@ -52,11 +53,13 @@ export function accessService(api: ApiContext): Methods<AccessServiceService> {
     setRole: (request, { caller }) => setRole(api, request, gate.rightsOf(caller)),
     listRoles: async () => {
       await policy.roles.refresh();
-      const builtIn = [...BUILT_IN_ROLES].map(([name, permissions]) => ({ name, permissions }));
-      const roles = [...builtIn, ...policy.roles.all].map(({ name, permissions }) => ({
+      const builtIn = [...BUILT_IN_ROLES]
+        .filter(([name]) => policy.roles.find(name) === undefined)
+        .map(([name, permissions]) => ({ name, permissions }));
+      const roles = [...builtIn, ...policy.roles.all].map(({ name, permissions }, i) => ({
         name,
         permissions: [...permissions],
-        builtIn: BUILT_IN_ROLES.has(name),
+        builtIn: i < builtIn.length,
       }));
       return { roles };
     },
@@ -206,7 +209,7 @@ async function setRole(
 }
 
 function ownRoleFindings(name: string): Finding[] {
-  if (!BUILT_IN_ROLES.has(name)) return nameFindings("name", name);
+  if (!BUILT_IN_ROLES.has(name) || REPLACEABLE_ROLES.has(name)) return nameFindings("name", name);
   return [{ at: "name", message: "is a built-in role, which can't change" }];
 }
 

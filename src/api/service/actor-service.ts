@@ -20,6 +20,7 @@ const WAIT_KIND: Readonly<Record<ActorWait["kind"], WaitKind>> = {
   handler: WaitKind.HANDLER,
   reply: WaitKind.REPLY,
   http: WaitKind.HTTP,
+  task: WaitKind.TASK,
   timer: WaitKind.TIMER,
   retry: WaitKind.RETRY,
   mailbox: WaitKind.MAILBOX,

@@ -33,8 +33,8 @@ export type ResponseOf<M> = M extends { responseDeserialize: (bytes: Buffer) => 
   ? A
   : never;
 
-/** Names of the methods that pass the pipeline as a whole. The others carry batches, whose calls pass it one by one. */
-export type GuardedName<D> = Exclude<keyof D, "batchMessages" | "exchangeMessages">;
+/** Names of the methods that pass the pipeline as a whole. The others pass it with each call of a batch, or with the first request of a stream. */
+export type GuardedName<D> = Exclude<keyof D, "batchMessages" | "exchangeMessages" | "serveTasks">;
 
 /** Functions for the methods of a generated service definition. */
 export type Methods<D> = {

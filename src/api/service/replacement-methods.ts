@@ -13,6 +13,7 @@ const KINDS: Readonly<Record<LastingEffect["kind"], LastingEffectKind>> = {
   reply: LastingEffectKind.SEND,
   event: LastingEffectKind.EVENT,
   http: LastingEffectKind.HTTP,
+  task: LastingEffectKind.TASK,
 };
 
 export function replacementMethods(
@@ -39,6 +40,7 @@ export function replacementMethods(
         replies: counts.reply,
         events: counts.event,
         httpCalls: counts.http,
+        tasks: counts.task,
         effects: effects.map((effect) => ({ ...effect, kind: KINDS[effect.kind] })),
       };
     },

@@ -18,6 +18,7 @@ import { ScheduleServiceService } from "../../gen/caxton/v1/schedule.ts";
 import { SecretServiceService } from "../../gen/caxton/v1/secret.ts";
 import { StateServiceService } from "../../gen/caxton/v1/state.ts";
 import { SupervisorServiceService } from "../../gen/caxton/v1/supervisor.ts";
+import { TaskServiceService } from "../../gen/caxton/v1/task.ts";
 import { TokenServiceService } from "../../gen/caxton/v1/token.ts";
 import type { ApiContext } from "../request.ts";
 import * as rules from "./access-rules.ts";
@@ -41,6 +42,7 @@ import { releaseService } from "./release-service.ts";
 import { scheduleService } from "./schedule-service.ts";
 import { secretService } from "./secret-service.ts";
 import { stateService } from "./state-service.ts";
+import { taskService } from "./task-service.ts";
 import { tokenService } from "./token-service.ts";
 
 export interface ApiService {
@@ -68,6 +70,7 @@ export function apiServices(api: ApiContext): readonly ApiService[] {
     serviceOf(HistoryServiceService, historyService(api), rules.HISTORY_RULES),
     serviceOf(DeadLetterServiceService, deadLetterService(api), rules.DEAD_LETTER_RULES),
     serviceOf(ScheduleServiceService, scheduleService(api), rules.SCHEDULE_RULES),
+    serviceOf(TaskServiceService, taskService(api), rules.TASK_RULES),
     serviceOf(FlagServiceService, flagService(api), rules.FLAG_RULES),
     serviceOf(SupervisorServiceService, supervisorService(api), rules.SUPERVISOR_RULES),
     serviceOf(NodeServiceService, nodeService(api), rules.NODE_RULES),

@@ -68,20 +68,35 @@ export function checkMessage(
   messageBytesMax: number,
   limit = "limits.messageBytesMax",
 ): void {
-  if (message.content.length > messageBytesMax) {
-    throw new CaxtonError(
-      "MESSAGE_TOO_LARGE",
-      `The content has ${message.content.length} bytes; ${limit} is ${messageBytesMax}.`,
-    );
-  }
+  checkSize(message, messageBytesMax, limit);
   const findings = messageFindings(message);
   if (findings.length > 0) refuse([...addressFindings(message.receiver), ...findings]);
   checkContent(message);
 }
 
+type TypedContent = Pick<OutgoingMessage, "content" | "contentType">;
+
+/** Validates a content that is no message's. `limit` names `bytesMax`. */
+export function checkTypedContent(typed: TypedContent, bytesMax: number, limit: string): void {
+  checkSize(typed, bytesMax, limit);
+  if (typed.contentType !== "" && !MEDIA_TYPE_PATTERN.test(typed.contentType))
+    throw refusal({ at: "content_type", message: "must be a media type" });
+  checkContent(typed);
+}
+
+function checkSize({ content }: TypedContent, bytesMax: number, limit: string): void {
+  if (content.length <= bytesMax) return;
+  const text = `The content has ${content.length} bytes; ${limit} is ${bytesMax}.`;
+  throw new CaxtonError("MESSAGE_TOO_LARGE", text);
+}
+
+export function idFindings(at: string, id: string): Finding[] {
+  return ID_PATTERN.test(id) ? [] : [{ at, message: ID_RULE }];
+}
+
 export function checkCancellation({ receiver, id, client, sender }: CancelMessageRequest): void {
   checkRequired("receiver", receiver);
-  const findings: Finding[] = ID_PATTERN.test(id) ? [] : [{ at: "id", message: ID_RULE }];
+  const findings = idFindings("id", id);
   const [at, name] = sender === "" ? ["client", client] : ["sender", sender];
   const isActor = sender.includes("/");
   if (name !== "" && !isActor && !CLIENT_PATTERN.test(name))
@@ -158,7 +173,7 @@ export function isJsonType(contentType: string): boolean {
   return JSON_TYPE.test(contentType);
 }
 
-function checkContent(message: OutgoingMessage): void {
+function checkContent(message: TypedContent): void {
   const { contentType, content } = message;
   const isJson = isJsonType(contentType);
   if (!isJson && !contentType.startsWith("text/")) return;

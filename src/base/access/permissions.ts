@@ -5,6 +5,7 @@ const SCOPED = [
   "agents.view",
   "contents.read",
   "messages.send",
+  "tasks.serve",
   "agents.deploy",
   "agents.operate",
   "secrets.change",
@@ -30,6 +31,9 @@ export const ADMIN = "admin";
 /** The scope of a grant for everything. */
 export const EVERYTHING = "*";
 
+/** Built-in roles that a release has lacked. A custom role may have such a name, and then takes its place. */
+export const REPLACEABLE_ROLES: ReadonlySet<string> = new Set(["task-runner"]);
+
 const VIEWER = ["agents.view", "server.view"] as const;
 const READER = [...VIEWER, "contents.read"] as const;
 
@@ -40,8 +44,19 @@ export const BUILT_IN_ROLES: ReadonlyMap<string, readonly Permission[]> = new Ma
   ["viewer", VIEWER],
   ["reader", READER],
   ["caller", ["messages.send"]],
+  ["task-runner", ["tasks.serve"]],
   // Deployed code can read and send all that its agent can, so this role would gain nothing by lacking these permissions.
-  ["deployer", [...READER, "messages.send", "agents.deploy", "agents.operate", "secrets.change"]],
+  [
+    "deployer",
+    [
+      ...READER,
+      "messages.send",
+      "tasks.serve",
+      "agents.deploy",
+      "agents.operate",
+      "secrets.change",
+    ],
+  ],
   ["operator", [...VIEWER, "agents.operate", "server.operate"]],
   [ADMIN, PERMISSIONS],
 ]);

@@ -55,7 +55,7 @@ function hasCall(node: AnyNode): boolean {
 /** Whether the program may wait in shielded code, even if it makes no HTTP calls. */
 export function needsShields(code: string, { blocks, callbacks }: Cleanups): boolean {
   const hasCleanups = blocks.length + callbacks.length > 0;
-  return /\bshield\b/.test(code) || (hasCleanups && /\b(ask|event|sleep)\b/.test(code));
+  return /\bshield\b/.test(code) || (hasCleanups && /\b(ask|event|sleep|task)\b/.test(code));
 }
 
 /** Called after `wrapAwaits`, whose wrappers must be inside these. */

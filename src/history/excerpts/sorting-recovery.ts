@@ -98,6 +98,7 @@ export class SortingRecovery extends PartitionRecovery {
   #ownerOf(control: Control): string | undefined {
     if ("agent" in control) return namespaceOf(control.agent);
     if ("actor" in control) return namespaceOf(control.actor);
+    if ("queue" in control) return namespaceOf(control.queue);
     switch (control.kind) {
       case "flag-usage":
         return namespaceOf(control.address);

@@ -8,6 +8,7 @@ import {
   plainAddress,
   sentMessageAt,
   servedByNode,
+  TASK_ADDRESS,
 } from "../../actors/message/index.ts";
 import type { ReplacementOrigin } from "../../actors/partition/index.ts";
 import type { Past } from "../rebuild/past.ts";
@@ -27,7 +28,7 @@ export async function* takenBack(
   { address, turn, newestTurn }: TurnsAfter & { readonly newestTurn: number },
 ): AsyncGenerator<TakenBack> {
   const walk = await past.open(address, { kind: "turn", turn });
-  const counts = { send: 0, reply: 0, event: 0, http: 0 };
+  const counts = { send: 0, reply: 0, event: 0, http: 0, task: 0 };
   const effects: LastingEffect[] = [];
   let undoTurn = turn;
   let undoAtMs: number | undefined;
@@ -73,10 +74,12 @@ function lastingEffect(
   if (service === undefined) {
     return { kind: kind === "reply" ? kind : "send", target: plainAddress(name), messageId };
   }
+  if (service === "task")
+    return { kind: service, target: name.slice(TASK_ADDRESS.length), messageId };
   const { content, end } = envelopeParts(bytes, message);
   const [method, url = ""] = bytes.toString("utf8", content, end).split(/\s/, 2);
-  // Skips the calls that never leave the node: `ctx.event`, and requests for parts of a long body.
-  if (service === "event" || url.startsWith("caxton:")) return undefined;
+  // Skips the calls that never leave the node: `ctx.event`, and requests for progress or for parts of a long body.
+  if (service !== "http" || url.startsWith("caxton:")) return undefined;
   return { kind: "http", target: `${method} ${url}`, messageId };
 }
 

@@ -26,6 +26,7 @@ import { placeIn } from "../state/client-message.ts";
 import type { ClientOutcome } from "../state/client-ids.ts";
 import type { Pack } from "../state/image-packs.ts";
 import type { NamespacesControl } from "../state/namespace-rules.ts";
+import { readTask } from "../state/pending-task.ts";
 import { PENDING_RESTORES } from "../state/restore-point.ts";
 import { Outbox } from "../state/outbox.ts";
 import { restorePages } from "../state/paged-mail.ts";
@@ -38,7 +39,7 @@ import { readFlags } from "./flag-checkpoint.ts";
  * Oldest version that this version reads. Version 4 has no HTTP requests, version 5 has no schedules, version 6 has no
  * short requests, version 7 has no cluster version, version 8 has no rollouts, pins, restore points and flags,
  * version 9 has no namespaces, version 10 has no settings and receipts, version 11 has no sleepers, version 12 has no partial contents,
- * and version 13 has no cancellations.
+ * version 13 has no cancellations, and version 14 has no tasks.
  */
 export const VERSION_MIN = 4;
 
@@ -275,6 +276,7 @@ class CheckpointReader {
     const request = this.version < 5 ? undefined : reader.option(readRequest);
     const ask = this.state.addAsk(number, actor, rootSeq, deadlineMs, request);
     if (this.version >= 14) readAskCancellation(reader, ask);
+    if (this.version >= 15) reader.option(() => this.state.addTask(ask, readTask(reader)));
   }
 
   private rest(): void {

@@ -15,6 +15,7 @@ import type { PartitionLogEnd } from "../frames/frame-pipeline.ts";
 import { type GradualContent, GradualWriter } from "./gradual-writer.ts";
 import type { Pack } from "../state/image-packs.ts";
 import type { Outbox } from "../state/outbox.ts";
+import { writeTask } from "../state/pending-task.ts";
 import { PENDING_RESTORES } from "../state/restore-point.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import { sequenceOf } from "../state/turn-index.ts";
@@ -22,11 +23,12 @@ import { isFull } from "../state/webhook-receipts.ts";
 import { writeFlags } from "./flag-checkpoint.ts";
 
 export const CHECKPOINT_MAGIC = 0x31504b43; // "CKP1"
-export const CHECKPOINT_VERSION = 14;
+export const CHECKPOINT_VERSION = 15;
 
 /** The checkpoint version for each cluster feature, newest first. With none of them, the version is 7 if an actor has a short request, else 6. */
 const VERSIONS = [
-  ["cancellation", CHECKPOINT_VERSION],
+  ["tasks", CHECKPOINT_VERSION],
+  ["cancellation", 14],
   ["largeContents", 13],
   ["sleepers", 12],
   ["loggedLimits", 11],
@@ -148,6 +150,7 @@ class CheckpointWriter {
           writer.constantBlock(envelope);
         });
         if (this.has("cancellation")) writeAskCancellation(writer, ask);
+        if (this.has("tasks")) writer.option(ask.task, (task) => writeTask(writer, task));
       },
     );
     this.rest();

@@ -15,6 +15,7 @@ import type { Actor } from "../state/actor.ts";
 import type { AgentShare } from "../state/agent-share.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import type { PendingMessage } from "../state/pending-message.ts";
+import type { PendingTask } from "../state/pending-task.ts";
 
 /** One hash for each part of the state, so that a report can name the parts that differ. */
 export type StateDigest = Readonly<
@@ -137,11 +138,17 @@ function actorHash(actor: Actor): number {
   return numbersHash([
     hash,
     sum(handlers.values(), ({ rootSeq, replied }) => mix(Number(replied), rootSeq)),
-    sum(asks.values(), ({ number, rootSeq }) => mix(mix(0, number), rootSeq)),
+    sum(asks.values(), ({ number, rootSeq, task }) => mix(mix(taskHash(task), number), rootSeq)),
     sum(timers.values(), ({ id, rootSeq, payload }) =>
       mix(mix(Number(id & 0xffffffffn), rootSeq), payload.length),
     ),
   ]);
+}
+
+function taskHash(task: PendingTask | undefined): number {
+  if (task === undefined) return 0;
+  const { attempt, failures, progress } = task;
+  return numbersHash([attempt?.claim ?? -1, failures?.count ?? 0, progress?.number ?? 0]);
 }
 
 function ordered(start: number, messages: Iterable<PendingMessage>): number {

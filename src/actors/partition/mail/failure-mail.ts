@@ -4,6 +4,7 @@
  * Owns the undeliverable messages. For each of them, a log entry with the reason is written. If the message is an ask, its
  * sender gets a failure.
  */
+import { SINCE } from "../../../base/cluster-version.ts";
 import { SOURCE_SYSTEM } from "../../../storage/frame-codec.ts";
 import { agentOf, hashAddressText, namespaceOf } from "../../message/address.ts";
 import { CANCELLED, FLAG_CANCELLATION } from "../../message/cancellation.ts";
@@ -24,7 +25,7 @@ import {
 } from "../../message/envelope.ts";
 import { messageIdOf } from "../../message/message-id.ts";
 import { FAILURE_HEADER } from "../../message/http-parts.ts";
-import { isHttpResponse } from "../../message/served-by-node.ts";
+import { isOutsideResult, servedByNode } from "../../message/served-by-node.ts";
 import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
 import { type Actor, type PendingAsk, type RootMessage, rootOf } from "../state/actor.ts";
 import { unavailabilityOf } from "../state/availability.ts";
@@ -74,15 +75,15 @@ export class FailureMail {
     this.mail.acceptOwn(SOURCE_SYSTEM, actor, envelope, () => asks.get(number) === ask);
   }
 
-  /** Fails an ask of a cancelled handler. That closes its HTTP call, or cancels its receiver. */
+  /** Fails an ask of a cancelled handler. That closes its HTTP call, or cancels its task or receiver. */
   cancelAsk({ actor, number }: PendingAsk): void {
     this.failAsk(actor, number, CANCELLED.code, CANCELLED.reason, {}, FLAG_CANCELLATION);
   }
 
-  /** Fails an ask whose reply the actor could not handle. An HTTP call gets OUTCOME_UNKNOWN, as another code would invite a retry of a completed call. */
+  /** Fails an ask whose reply the actor could not handle. An HTTP call or a task gets OUTCOME_UNKNOWN, as another code would invite a retry of completed work. */
   replaceReply(actor: Actor, reply: PendingMessage, code: string, reason: string): void {
     const ask = Number(correlationOf(reply));
-    if (isHttpResponse(reply.bytes, reply.offset))
+    if (isOutsideResult(reply.bytes, reply.offset))
       this.failAsk(
         actor,
         ask,
@@ -139,6 +140,8 @@ export class FailureMail {
         ports.logError(sender, `dropped a message: ${code}: ${reason}`);
       return reason;
     }
+    if ((flags & FLAG_WANTS_REPLY) !== 0 && servedByNode(bytes, offset) === "task")
+      return `tasks need cluster version ${SINCE.tasks}: upgrade all nodes`;
     const actor = this.state.actorByAddress(receiver);
     const unavailability = actor && unavailabilityOf(actor.agent, actor);
     return unavailability?.code === code ? unavailability.reason : WHY[code];

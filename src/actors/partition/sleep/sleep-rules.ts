@@ -76,7 +76,7 @@ function isOccupied(actor: Actor): boolean {
   if (actor.agent.suspended === undefined && actor.next() !== undefined) return true;
   if (actor.lostAnswerSeq > (actor.handlers.keys().next().value ?? Infinity)) return true;
   if (actor.blockingTimers?.revision === actor.target.id) return true;
-  return actor.hasHttpCalls || actor.handlers.values().some(({ isCancelled }) => isCancelled);
+  return actor.hasOutsideWork || actor.handlers.values().some(({ isCancelled }) => isCancelled);
 }
 
 function hasScheduledRun({ inbox, handlers }: Actor): boolean {

@@ -16,6 +16,7 @@ import type { ImageRef } from "./image-packs.ts";
 import { MessageQueue } from "./message-queue.ts";
 import { correlationOf, type PendingMessage } from "./pending-message.ts";
 import { mustRestore } from "./pending-restore.ts";
+import type { PendingTask } from "./pending-task.ts";
 import type { RestorePoint } from "./restore-point.ts";
 import { TurnIndex } from "./turn-index.ts";
 import type { TurnLog } from "./turn-index.ts";
@@ -136,6 +137,8 @@ export interface PendingAsk extends AskCancellation {
   readonly deadlineMs: number;
   /** Set if the ask is a request to an HTTP server (see ../../message/served-by-node.ts). */
   readonly request?: HttpRequest | undefined;
+  /** Set if the ask is a task for an outside program. */
+  task?: PendingTask | undefined;
   /** Counts a timeout of this ask against the receiver's revision. Set only if the receiver's agent had a rollout when the ask was sent. */
   countTimeout?: (() => void) | undefined;
 }
@@ -154,6 +157,7 @@ export function newAsk(
     rootSeq,
     deadlineMs,
     request,
+    task: undefined,
     countTimeout: undefined,
     receiver: "",
     isShielded: false,
@@ -541,8 +545,9 @@ export class Actor {
     return false;
   }
 
-  get hasHttpCalls(): boolean {
-    return this.asks.size > 0 && this.asks.values().some(({ request }) => request !== undefined);
+  /** Whether the actor waits for an HTTP call or a task. */
+  get hasOutsideWork(): boolean {
+    return this.asks.size > 0 && this.asks.values().some(({ request, task }) => request ?? task);
   }
 
   get pendingMessages(): number {

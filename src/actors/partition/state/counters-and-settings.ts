@@ -8,6 +8,8 @@ import type { QuotaRefusal } from "./quota-use.ts";
 /** Estimated memory of an actor without its data, and of each of its timers, asks, messages and values without their bytes. */
 export const ACTOR_BYTES = 1536;
 export const ITEM_BYTES = 160;
+/** The same for a task, with its ask and its place in the queue. */
+export const TASK_BYTES = 768;
 
 /** Derived from the log entries. Used for status, metrics and checkpoint timing. */
 export class PartitionCounters {
@@ -50,6 +52,8 @@ export class LocalSettings {
   completed: ((key: string, outcome: ClientOutcome) => void) | undefined;
   /** Called on the owner when an actor no longer waits for the response to an HTTP request. */
   requestEnded: ((ask: PendingAsk) => void) | undefined;
+  /** Set by the owner, which keeps the tasks in queues. `watched` is called when an actor asks for a task's progress. */
+  tasks: Record<"added" | "ended" | "watched", (ask: PendingAsk) => void> | undefined;
   /** Maps stack traces in the reason of a failed handler to the author's files. */
   mapTrace: (revision: AgentRevision, reason: string) => string = (_, reason) => reason;
 }

@@ -24,7 +24,7 @@ export function mayEnd(actor: Actor): boolean {
 export function delaysEnd(actor: Actor): boolean {
   if (actor.handlers.size > 0) return true;
   if (actor.endDeadline?.hasPassed === true) return false;
-  return actor.hasHttpCalls || actor.hasAnswersBesidesTimers;
+  return actor.hasOutsideWork || actor.hasAnswersBesidesTimers;
 }
 
 /** Returns the first message if it only resumes or ends a socket. An ending actor handles it, because it is no reason to create the next actor. */

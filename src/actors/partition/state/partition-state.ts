@@ -56,6 +56,7 @@ import type { MessageQueue } from "./message-queue.ts";
 import type { NamespaceRules, NamespacesControl } from "./namespace-rules.ts";
 import { FLAG_RETRIED, isAwaited, PendingMessage } from "./pending-message.ts";
 import { ImagePacks } from "./image-packs.ts";
+import type { PendingTask } from "./pending-task.ts";
 import { Outbox } from "./outbox.ts";
 import { PartialContents } from "./partial-contents.ts";
 import { dropPages } from "./paged-mail.ts";
@@ -77,6 +78,7 @@ import {
   ITEM_BYTES,
   LocalSettings,
   PartitionCounters,
+  TASK_BYTES,
 } from "./counters-and-settings.ts";
 
 /**
@@ -508,6 +510,14 @@ export class PartitionState {
     return ask;
   }
 
+  /** Makes a new ask a task. */
+  addTask(ask: PendingAsk, task: PendingTask): void {
+    ask.task = task;
+    ask.actor.agent.openBytes += task.envelope.length;
+    this.counters.grownBytes += TASK_BYTES + task.envelope.length;
+    this.local.tasks?.added(ask);
+  }
+
   /** Supplies the full envelope of an HTTP request that was logged truncated. Returns the request's ask, or undefined if it has ended or is complete. */
   completeRequest(number: number, envelope: Buffer): PendingAsk | undefined {
     const ask = this.asks.get(number);
@@ -526,6 +536,11 @@ export class PartitionState {
       this.owedRequests.set(ask.number, { sender: ask.actor.address, receiver: ask.receiver });
     this.asks.delete(ask.number);
     ask.actor.asks.delete(ask.number);
+    if (ask.task !== undefined) {
+      ask.actor.agent.openBytes -= ask.task.envelope.length;
+      this.counters.grownBytes -= TASK_BYTES + ask.task.envelope.length;
+      this.local.tasks?.ended(ask);
+    }
     if (ask.request === undefined) return;
     ask.actor.agent.openBytes -= ask.request.envelope.length;
     if (ask.request.isShort) ask.actor.shortRequests--;

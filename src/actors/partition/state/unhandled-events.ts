@@ -61,6 +61,8 @@ export function cancelWait(
     const reason = "the wait had lost a race, or was cancelled, before the event's turn";
     keepEvents(state, actor, queued, atMs, reason);
   } else if (ask.request === undefined) {
+    // Ends a task at once, so that no program begins it.
+    if (ask.task !== undefined) state.takeAsk(ask);
     const ending = state.addAsk(number, actor, ask.rootSeq, CANCELLED_DEADLINE_MS);
     const { receiver, isShielded, cancelsReceiver } = ask;
     Object.assign(ending, { receiver, isShielded, cancelsReceiver });

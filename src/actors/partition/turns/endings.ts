@@ -55,8 +55,8 @@ export class Endings {
 
   #endIfDone(actor: Actor): void {
     if (!mayEnd(actor)) return;
-    const { address, hasHttpCalls, hasAnswersBesidesTimers } = actor;
-    if (hasHttpCalls || hasAnswersBesidesTimers) this.#host.ports.logError(address, DROPPED_TEXT);
+    const { address, hasOutsideWork, hasAnswersBesidesTimers } = actor;
+    if (hasOutsideWork || hasAnswersBesidesTimers) this.#host.ports.logError(address, DROPPED_TEXT);
     this.#host.control({ kind: "destroy", actor: address });
     // A `destroy` entry that waits for space is dropped if the actor gets new work, so the deadline stays until it is applied.
     if (!actor.isEnding) this.#waiting.delete(actor);

@@ -2,6 +2,7 @@
 import type { SendRouter } from "../mail/mail.ts";
 import { ownCopyOf, uint16At, uint32At } from "../../../base/bytes.ts";
 import { invariant } from "../../../base/assert.ts";
+import { supports } from "../../../base/cluster-version.ts";
 import {
   EFFECT_ASK,
   EFFECT_ASK_AT_TIMEOUT,
@@ -34,12 +35,19 @@ import {
 } from "../../message/effects.ts";
 import { isStub } from "../../message/content-parts.ts";
 import { FLAG_CLIENT } from "../../message/envelope-codes.ts";
-import { AT_CORRELATION, envelopeFlags, envelopeParts } from "../../message/envelope.ts";
+import {
+  AT_CORRELATION,
+  envelopeFlags,
+  envelopeParts,
+  receiverOf,
+} from "../../message/envelope.ts";
 import { cancelledAskOf } from "../../message/http-parts.ts";
-import { servedByNode } from "../../message/served-by-node.ts";
-import type { Actor, Handler } from "../state/actor.ts";
+import { type NodeService, servedByNode } from "../../message/served-by-node.ts";
+import { PROGRESS_ADDRESS } from "../../message/task-headers.ts";
+import type { Actor, Handler, PendingAsk } from "../state/actor.ts";
 import { setCancellation } from "../state/ask-cancellation.ts";
 import { clearTimer } from "../state/fired-timers.ts";
+import { newTask } from "../state/pending-task.ts";
 import { cancelWait } from "../state/unhandled-events.ts";
 import { endHandler, failHandler, handlerAt } from "./open-handlers.ts";
 import type { BrokenPromise } from "./open-handlers.ts";
@@ -151,12 +159,9 @@ function applyAsk(
   const envelope = at + EFFECT_ASK_HEADER_BYTES;
   const number = Number(bytes.readBigUInt64LE(envelope + AT_CORRELATION));
   const deadlineMs = state.servedMs + bytes.readDoubleLE(at + EFFECT_ASK_AT_TIMEOUT);
-  const service = servedByNode(bytes, envelope);
+  const service = serviceOf(state, bytes, envelope);
   if (service === "http") {
-    const copy = isStub(bytes, envelope)
-      ? state.contents.end(bytes, envelope)?.envelope
-      : ownCopyOf(bytes, envelope, uint32At(bytes, envelope));
-    invariant(copy !== undefined, "a logged request has its parts");
+    const copy = wholeCopyOf(state, bytes, envelope);
     const isShort = bytes[at + EFFECT_AT_KIND] === EFFECT_SHORT_REQUEST;
     const request = { envelope: copy, isShort, mayHaveLeft: false };
     const call = state.addAsk(number, actor, rootSeq, deadlineMs, request);
@@ -168,6 +173,9 @@ function applyAsk(
   }
   const ask = state.addAsk(number, actor, rootSeq, deadlineMs);
   setCancellation(ask, state.clusterVersion, bytes, envelope, service === undefined);
+  if (service === "task")
+    state.addTask(ask, newTask(wholeCopyOf(state, bytes, envelope), state.servedMs));
+  else if (service === "progress") watchProgress(state, ask, receiverOf(bytes, envelope));
   if (service !== undefined) return;
   const receiver = state.agents.get(actor.agent.sent.count(bytes, envelope, state.agents, true));
   if (receiver?.canary !== undefined) {
@@ -175,6 +183,33 @@ function applyAsk(
     ask.countTimeout = timeoutCounter(state, receiver, bytes.toString("latin1", from, to));
   }
   routeSend(bytes, at, EFFECT_ASK_HEADER_BYTES, router);
+}
+
+/** Before the cluster has tasks, their asks are routed like others, and find no agent. */
+function serviceOf(state: PartitionState, bytes: Buffer, offset: number): NodeService | undefined {
+  const service = servedByNode(bytes, offset);
+  const needsTasks = service === "task" || service === "progress";
+  return needsTasks && !supports(state.clusterVersion, "tasks") ? undefined : service;
+}
+
+function wholeCopyOf(state: PartitionState, bytes: Buffer, offset: number): Buffer {
+  const copy = isStub(bytes, offset)
+    ? state.contents.end(bytes, offset)?.envelope
+    : ownCopyOf(bytes, offset, uint32At(bytes, offset));
+  invariant(copy !== undefined, "a logged request has its parts");
+  return copy;
+}
+
+function watchProgress(
+  state: PartitionState,
+  { actor, number }: PendingAsk,
+  address: string,
+): void {
+  const [task, seen] = address.slice(PROGRESS_ADDRESS.length).split("-").map(Number);
+  const watched = actor.asks.get(task!);
+  if (watched?.task === undefined) return;
+  watched.task.watcher = { ask: number, seen: Number.isSafeInteger(seen) ? seen! : 0 };
+  state.local.tasks?.watched(watched);
 }
 
 function applyReply(

@@ -58,6 +58,7 @@ import type { ClientResults } from "../../worker/from-worker.ts";
 
 const RETRY_AFTER_MS = 100;
 const DESTINATIONS_MAX = 10_000;
+const CHANGES: ReadonlySet<string> = new Set(["replace", "cancel", "task-claim"]);
 const CLIENT_NAME = /^[^/\0]{1,128}$/;
 
 interface NamespaceLoad {
@@ -147,7 +148,7 @@ export class LocalPartitions implements PartitionCalls {
 
   private async answer(query: PartitionQuery): Promise<unknown> {
     const { health } = this.ports;
-    const isChange = query.kind === "replace" || query.kind === "cancel";
+    const isChange = CHANGES.has(query.kind);
     const refusal = isChange ? health.changeRefusal() : health.queryRefusal();
     if (refusal !== undefined) throw refusal;
     const { pool, ownership } = this.ports;

@@ -175,6 +175,8 @@ export const WaitKind = {
   RETRY: "WAIT_KIND_RETRY",
   /** MAILBOX - Space in the mailbox of a receiver. */
   MAILBOX: "WAIT_KIND_MAILBOX",
+  /** TASK - The result of a task. The name is its queue. */
+  TASK: "WAIT_KIND_TASK",
   UNRECOGNIZED: "UNRECOGNIZED",
 } as const;
 
@@ -188,6 +190,7 @@ export namespace WaitKind {
   export type TIMER = typeof WaitKind.TIMER;
   export type RETRY = typeof WaitKind.RETRY;
   export type MAILBOX = typeof WaitKind.MAILBOX;
+  export type TASK = typeof WaitKind.TASK;
   export type UNRECOGNIZED = typeof WaitKind.UNRECOGNIZED;
 }
 
@@ -214,6 +217,9 @@ export function waitKindFromJSON(object: any): WaitKind {
     case 6:
     case "WAIT_KIND_MAILBOX":
       return WaitKind.MAILBOX;
+    case 7:
+    case "WAIT_KIND_TASK":
+      return WaitKind.TASK;
     case -1:
     case "UNRECOGNIZED":
     default:
@@ -237,6 +243,8 @@ export function waitKindToNumber(object: WaitKind): number {
       return 5;
     case WaitKind.MAILBOX:
       return 6;
+    case WaitKind.TASK:
+      return 7;
     case WaitKind.UNRECOGNIZED:
     default:
       return -1;
@@ -248,6 +256,7 @@ export const LastingEffectKind = {
   SEND: "LASTING_EFFECT_KIND_SEND",
   EVENT: "LASTING_EFFECT_KIND_EVENT",
   HTTP: "LASTING_EFFECT_KIND_HTTP",
+  TASK: "LASTING_EFFECT_KIND_TASK",
   UNRECOGNIZED: "UNRECOGNIZED",
 } as const;
 
@@ -258,6 +267,7 @@ export namespace LastingEffectKind {
   export type SEND = typeof LastingEffectKind.SEND;
   export type EVENT = typeof LastingEffectKind.EVENT;
   export type HTTP = typeof LastingEffectKind.HTTP;
+  export type TASK = typeof LastingEffectKind.TASK;
   export type UNRECOGNIZED = typeof LastingEffectKind.UNRECOGNIZED;
 }
 
@@ -275,6 +285,9 @@ export function lastingEffectKindFromJSON(object: any): LastingEffectKind {
     case 3:
     case "LASTING_EFFECT_KIND_HTTP":
       return LastingEffectKind.HTTP;
+    case 4:
+    case "LASTING_EFFECT_KIND_TASK":
+      return LastingEffectKind.TASK;
     case -1:
     case "UNRECOGNIZED":
     default:
@@ -292,6 +305,8 @@ export function lastingEffectKindToNumber(object: LastingEffectKind): number {
       return 2;
     case LastingEffectKind.HTTP:
       return 3;
+    case LastingEffectKind.TASK:
+      return 4;
     case LastingEffectKind.UNRECOGNIZED:
     default:
       return -1;
@@ -480,7 +495,11 @@ export interface RevertActorResponse {
   /** Number of asks, HTTP calls and events for which the actor no longer waits. */
   openAsks: number;
   /** Set if the actor was reset or restored after `undo_turn`. A revert to this time then undoes the revert, and one to that turn does not. */
-  undoAtMs?: number | undefined;
+  undoAtMs?:
+    | number
+    | undefined;
+  /** Tasks that the later turns have queued. */
+  tasks: number;
 }
 
 /** The past state that a revert or a fork gives to an actor. */
@@ -501,7 +520,7 @@ export interface LastingEffect {
   kind: LastingEffectKind;
   turn: number;
   atMs: number;
-  /** The receiver, the topic, or the method and the URL. */
+  /** The receiver, the topic, the queue, or the method and the URL. */
   target: string;
   /** Empty for an event. An HTTP call has it as its Idempotency-Key, unless the agent sets another one. */
   messageId: string;
@@ -1990,6 +2009,7 @@ function createBaseRevertActorResponse(): RevertActorResponse {
     openHandlers: 0,
     openAsks: 0,
     undoAtMs: undefined,
+    tasks: 0,
   };
 }
 
@@ -2033,6 +2053,9 @@ export const RevertActorResponse: MessageFns<RevertActorResponse> = {
     }
     if (message.undoAtMs !== undefined) {
       writer.uint32(104).int64(message.undoAtMs);
+    }
+    if (message.tasks !== 0) {
+      writer.uint32(112).int64(message.tasks);
     }
     return writer;
   },
@@ -2154,6 +2177,14 @@ export const RevertActorResponse: MessageFns<RevertActorResponse> = {
             message.undoAtMs = longToNumber(reader.int64());
             continue;
           }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.tasks = longToNumber(reader.int64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2186,6 +2217,7 @@ export const RevertActorResponse: MessageFns<RevertActorResponse> = {
     message.openHandlers = object.openHandlers ?? 0;
     message.openAsks = object.openAsks ?? 0;
     message.undoAtMs = object.undoAtMs ?? undefined;
+    message.tasks = object.tasks ?? 0;
     return message;
   },
 };

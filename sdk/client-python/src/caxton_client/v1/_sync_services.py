@@ -25,6 +25,7 @@ from . import schedule_pb2
 from . import secret_pb2
 from . import state_pb2
 from . import supervisor_pb2
+from . import task_pb2
 from . import token_pb2
 
 
@@ -188,6 +189,12 @@ class SupervisorService:
         self.get_tree = Method(connection, "/caxton.v1.SupervisorService/GetTree", supervisor_pb2.GetTreeRequest, supervisor_pb2.GetTreeResponse)
 
 
+class TaskService:
+    def __init__(self, connection: Connection) -> None:
+        self.list_queues = Method(connection, "/caxton.v1.TaskService/ListQueues", task_pb2.ListQueuesRequest, task_pb2.ListQueuesResponse)
+        self.list_tasks = Method(connection, "/caxton.v1.TaskService/ListTasks", task_pb2.ListTasksRequest, task_pb2.ListTasksResponse)
+
+
 class TokenService:
     def __init__(self, connection: Connection) -> None:
         self.create_token = Method(connection, "/caxton.v1.TokenService/CreateToken", token_pb2.CreateTokenRequest, token_pb2.CreateTokenResponse)
@@ -216,4 +223,5 @@ class Services:
         self.secrets = SecretService(connection)
         self.state = StateService(connection)
         self.supervisor = SupervisorService(connection)
+        self.tasks = TaskService(connection)
         self.tokens = TokenService(connection)

@@ -33,6 +33,7 @@ class WaitKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     WAIT_KIND_TIMER: _ClassVar[WaitKind]
     WAIT_KIND_RETRY: _ClassVar[WaitKind]
     WAIT_KIND_MAILBOX: _ClassVar[WaitKind]
+    WAIT_KIND_TASK: _ClassVar[WaitKind]
 
 class LastingEffectKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
@@ -40,6 +41,7 @@ class LastingEffectKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     LASTING_EFFECT_KIND_SEND: _ClassVar[LastingEffectKind]
     LASTING_EFFECT_KIND_EVENT: _ClassVar[LastingEffectKind]
     LASTING_EFFECT_KIND_HTTP: _ClassVar[LastingEffectKind]
+    LASTING_EFFECT_KIND_TASK: _ClassVar[LastingEffectKind]
 ACTOR_STATUS_UNSPECIFIED: ActorStatus
 ACTOR_STATUS_IDLE: ActorStatus
 ACTOR_STATUS_READY: ActorStatus
@@ -58,10 +60,12 @@ WAIT_KIND_HTTP: WaitKind
 WAIT_KIND_TIMER: WaitKind
 WAIT_KIND_RETRY: WaitKind
 WAIT_KIND_MAILBOX: WaitKind
+WAIT_KIND_TASK: WaitKind
 LASTING_EFFECT_KIND_UNSPECIFIED: LastingEffectKind
 LASTING_EFFECT_KIND_SEND: LastingEffectKind
 LASTING_EFFECT_KIND_EVENT: LastingEffectKind
 LASTING_EFFECT_KIND_HTTP: LastingEffectKind
+LASTING_EFFECT_KIND_TASK: LastingEffectKind
 
 class Actor(_message.Message):
     __slots__ = ("address", "partition", "status", "reason", "turns", "mailbox_messages", "state_keys", "state_bytes", "timers", "attempts", "restarts", "memory_bytes", "frame", "version", "pinned", "upgrade_failure", "restorable_until_ms", "upgrade_waits_for", "turn_frame", "last_active_ms", "incarnation", "near_memory_limit")
@@ -252,7 +256,7 @@ class RevertActorRequest(_message.Message):
     def __init__(self, address: _Optional[str] = ..., to: _Optional[_Union[_past_point_pb2.PastPoint, _Mapping]] = ..., dry_run: bool = ..., if_turn: _Optional[int] = ..., if_incarnation: _Optional[int] = ...) -> None: ...
 
 class RevertActorResponse(_message.Message):
-    __slots__ = ("actor", "copied", "duplicate", "newest_turn", "undo_turn", "sends", "events", "http_calls", "replies", "effects", "open_handlers", "open_asks", "undo_at_ms")
+    __slots__ = ("actor", "copied", "duplicate", "newest_turn", "undo_turn", "sends", "events", "http_calls", "replies", "effects", "open_handlers", "open_asks", "undo_at_ms", "tasks")
     ACTOR_FIELD_NUMBER: _ClassVar[int]
     COPIED_FIELD_NUMBER: _ClassVar[int]
     DUPLICATE_FIELD_NUMBER: _ClassVar[int]
@@ -266,6 +270,7 @@ class RevertActorResponse(_message.Message):
     OPEN_HANDLERS_FIELD_NUMBER: _ClassVar[int]
     OPEN_ASKS_FIELD_NUMBER: _ClassVar[int]
     UNDO_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    TASKS_FIELD_NUMBER: _ClassVar[int]
     actor: Actor
     copied: CopiedState
     duplicate: bool
@@ -279,7 +284,8 @@ class RevertActorResponse(_message.Message):
     open_handlers: int
     open_asks: int
     undo_at_ms: int
-    def __init__(self, actor: _Optional[_Union[Actor, _Mapping]] = ..., copied: _Optional[_Union[CopiedState, _Mapping]] = ..., duplicate: bool = ..., newest_turn: _Optional[int] = ..., undo_turn: _Optional[int] = ..., sends: _Optional[int] = ..., events: _Optional[int] = ..., http_calls: _Optional[int] = ..., replies: _Optional[int] = ..., effects: _Optional[_Iterable[_Union[LastingEffect, _Mapping]]] = ..., open_handlers: _Optional[int] = ..., open_asks: _Optional[int] = ..., undo_at_ms: _Optional[int] = ...) -> None: ...
+    tasks: int
+    def __init__(self, actor: _Optional[_Union[Actor, _Mapping]] = ..., copied: _Optional[_Union[CopiedState, _Mapping]] = ..., duplicate: bool = ..., newest_turn: _Optional[int] = ..., undo_turn: _Optional[int] = ..., sends: _Optional[int] = ..., events: _Optional[int] = ..., http_calls: _Optional[int] = ..., replies: _Optional[int] = ..., effects: _Optional[_Iterable[_Union[LastingEffect, _Mapping]]] = ..., open_handlers: _Optional[int] = ..., open_asks: _Optional[int] = ..., undo_at_ms: _Optional[int] = ..., tasks: _Optional[int] = ...) -> None: ...
 
 class CopiedState(_message.Message):
     __slots__ = ("turn", "at_ms", "upgraded_from", "state_keys", "timers", "overdue_timers")

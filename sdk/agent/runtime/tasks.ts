@@ -1,0 +1,54 @@
+/** Runs tasks in outside programs (see src/actors/message/task-headers.ts). */
+import type { Content, Message, TaskOptions } from "caxton";
+import { REQUEST } from "../../../src/actors/message/envelope-codes.ts";
+import {
+  PROGRESS_ADDRESS,
+  PROGRESS_HEADER,
+  TASK_ADDRESS,
+  TASK_HEADERS,
+} from "../../../src/actors/message/task-headers.ts";
+import { isShielded } from "./cancellation.ts";
+import { draftOf } from "./draft.ts";
+import { ask, endAsk, type Handler, SHIELDED } from "./handlers.ts";
+
+export function runTask(
+  handler: Handler,
+  queue: string,
+  input: Content,
+  options: TaskOptions,
+): Promise<Message> {
+  const { contentType, timeoutMs, signal, onProgress } = options;
+  const shield = isShielded() ? SHIELDED : undefined;
+  const headers: Record<string, string> = { ...shield?.headers };
+  for (const [name, header] of Object.entries(TASK_HEADERS)) {
+    const value = options[name as keyof typeof TASK_HEADERS];
+    if (value !== undefined) headers[header] = String(value);
+  }
+  const draft = draftOf(input, REQUEST, { contentType, headers });
+  // A timeout that is not a number counts as 0, as in setTimeout.
+  const given: unknown = timeoutMs ?? Infinity;
+  const task = ask(handler, TASK_ADDRESS + queue, draft, Number(given) || 0, signal);
+  if (onProgress === undefined) return task.reply;
+
+  let watcher: number | undefined;
+  let isOver = false;
+  const watch = async (): Promise<void> => {
+    for (let seen = "0"; !isOver;) {
+      const to = `${PROGRESS_ADDRESS}${task.number}-${seen}`;
+      const { number, reply } = ask(handler, to, draftOf("", REQUEST, shield), Infinity);
+      watcher = number;
+      // Whatever fails this ask also fails the task's.
+      const progress = await reply.catch(() => undefined);
+      if (progress === undefined) return;
+      seen = progress.headers[PROGRESS_HEADER]!;
+      await onProgress(progress);
+    }
+  };
+  return new Promise<Message>((resolve, reject) => {
+    task.reply.then(resolve, reject);
+    watch().catch(reject);
+  }).finally(() => {
+    isOver = true;
+    for (const number of [task.number, watcher]) if (number !== undefined) endAsk(handler, number);
+  });
+}

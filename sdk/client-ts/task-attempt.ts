@@ -1,0 +1,156 @@
+/** One attempt at a task, from the call of the program's handler to its final report. */
+import {
+  type Task as TaskMessage,
+  TaskReport,
+  TaskReportKind,
+  type TaskTerms,
+} from "../../src/gen/caxton/v1/task.ts";
+import { encode } from "../content/encode.ts";
+import { type Content, contentOf, encodeContent } from "./content.ts";
+
+const PROGRESS_BYTES_MAX = 16 * 1024;
+const ERROR_CHARACTERS_MAX = 2000;
+
+/** The input of a task, and the facts of this attempt. */
+export interface Task extends Content {
+  readonly contentType: string;
+  /** The same in all attempts. Store it with the task's effect, so that a retry can detect that the work is done. */
+  readonly idempotencyKey: string;
+  /** 1 for the first attempt. */
+  readonly attempt: number;
+  /** Address of the actor that waits for the result. */
+  readonly sender: string;
+  /** Aborts when the task is cancelled, when its time is over, or when its lease can't be renewed. */
+  readonly signal: AbortSignal;
+  /** Time from the start after which the node ends the attempt. May be Infinity. */
+  readonly timeoutMs: number;
+  /** W3C trace context, if the task is traced. */
+  readonly traceparent: string | undefined;
+  /** The newest progress of earlier attempts. */
+  readonly lastProgress: Content | undefined;
+  /** Reports progress of at most 16 KiB to the agent and to later attempts. A quick succession is thinned out. */
+  progress(content: unknown): void;
+}
+
+/** Returns the result, which is encoded like the content of a message. An error fails the attempt. */
+export type TaskHandler = (task: Task) => unknown;
+
+/** Thrown by a handler to fail its task without a retry. The agent gets TASK_REJECTED with the error's text. */
+export class TaskRejection extends Error {
+  override readonly name = "TaskRejection";
+}
+
+/** Thrown by a handler whose work was cut off, and so may have taken effect. */
+export class TaskInterruption extends Error {
+  override readonly name = "TaskInterruption";
+}
+
+export class TaskAttempt {
+  readonly lease: string;
+  /** Time of the task or of its newest renewal, by `performance.now`. */
+  renewedMs = performance.now();
+  /** Set when the handler has ended. */
+  final: TaskReport | undefined;
+  /** The newest progress, until it is written. */
+  progress: TaskReport | undefined;
+  /** Number of streams on which `final` was written. */
+  writes = 0;
+  #controller: AbortController | undefined;
+  #reason: Error | undefined;
+
+  constructor(lease: string) {
+    this.lease = lease;
+  }
+
+  get isAborted(): boolean {
+    return this.#reason !== undefined;
+  }
+
+  abort(why: string): void {
+    if (this.final !== undefined || this.isAborted) return;
+    this.#reason = new DOMException(why, "AbortError");
+    this.#controller?.abort(this.#reason);
+  }
+
+  /** Made at the first use, because a controller takes longer than a small task. */
+  get signal(): AbortSignal {
+    this.#controller ??= new AbortController();
+    if (this.#reason !== undefined) this.#controller.abort(this.#reason);
+    return this.#controller.signal;
+  }
+
+  /** Runs the handler and sets `final`. Calls `progressed` after each progress. Never rejects. */
+  async run(
+    message: TaskMessage,
+    handler: TaskHandler,
+    { resultBytesMax }: TaskTerms,
+    progressed: () => void,
+  ): Promise<void> {
+    let result: unknown;
+    try {
+      result = await handler(taskOf(message, this, progressed));
+    } catch (error) {
+      this.#fail(this.#kindOf(error), textOf(error));
+      return;
+    }
+    try {
+      const { body, type: contentType } = encode(result ?? "");
+      const isBlob = typeof body !== "string" && !(body instanceof Uint8Array);
+      const content = isBlob ? new Uint8Array(await body.arrayBuffer()) : Buffer.from(body);
+      if (content.length > resultBytesMax)
+        throw new RangeError(
+          `The content has ${content.length} bytes; limits.messageBytesMax is ${resultBytesMax}.`,
+        );
+      const kind = TaskReportKind.SUCCEEDED;
+      this.final = { lease: this.lease, kind, contentType, content, error: "" };
+    } catch (error) {
+      // A retry would repeat the work, and fail in the same way.
+      this.#fail(
+        TaskReportKind.REJECTED,
+        `it has run, but its result is refused: ${textOf(error)}`,
+      );
+    }
+  }
+
+  #kindOf(error: unknown): TaskReportKind {
+    if (error instanceof TaskRejection) return TaskReportKind.REJECTED;
+    const isCutOff = this.isAborted || error instanceof TaskInterruption;
+    return isCutOff ? TaskReportKind.INTERRUPTED : TaskReportKind.FAILED;
+  }
+
+  #fail(kind: TaskReportKind, text: string): void {
+    const error = text.slice(0, ERROR_CHARACTERS_MAX).toWellFormed();
+    this.final = TaskReport.create({ lease: this.lease, kind, error });
+  }
+}
+
+function taskOf(message: TaskMessage, attempt: TaskAttempt, progressed: () => void): Task {
+  const { content, contentType, idempotencyKey, sender, progressContentType } = message;
+  const task = Object.assign(contentOf(content), {
+    ...{ contentType, idempotencyKey, sender, attempt: message.attempt },
+    timeoutMs: message.timeoutMs || Infinity,
+    traceparent: message.traceparent || undefined,
+    lastProgress: progressContentType === "" ? undefined : contentOf(message.progress),
+    progress(value: unknown): void {
+      const { content: bytes, contentType: type } = encodeContent(value);
+      if (bytes.length > PROGRESS_BYTES_MAX)
+        throw new RangeError(`Progress can have ${PROGRESS_BYTES_MAX} bytes, not ${bytes.length}.`);
+      if (attempt.final !== undefined) return;
+      const fields = { kind: TaskReportKind.PROGRESS, contentType: type, error: "" };
+      attempt.progress = { ...fields, lease: attempt.lease, content: Buffer.from(bytes) };
+      progressed();
+    },
+  });
+  return Object.defineProperty(task, "signal", { get: () => attempt.signal }) as Task;
+}
+
+function textOf(error: unknown): string {
+  try {
+    if (!(error instanceof Error))
+      return typeof error === "string" ? error : JSON.stringify([error]).slice(1, -1);
+    const isPlain = error.name === "Error" || error.name.startsWith("Task");
+    return (isPlain && error.message) || `${error.name}: ${error.message}`;
+  } catch {
+    return "an error that can't be shown";
+  }
+}

@@ -1,0 +1,300 @@
+/**
+ * Serves a queue of tasks. ServeTasks in task.proto has the rules.
+ *
+ * Owns the attempts, from their task until a node has answered their final report. They outlast the streams.
+ */
+import { randomBytes } from "node:crypto";
+import { hostname } from "node:os";
+import { setTimeout as delay } from "node:timers/promises";
+import { type ClientDuplexStream, type ServiceError, status } from "@grpc/grpc-js";
+import {
+  ServeTasksRequest,
+  type ServeTasksResponse,
+  type Task as TaskMessage,
+  type TaskReport,
+  TaskServiceService,
+  type TaskTerms,
+} from "../../src/gen/caxton/v1/task.ts";
+import { CaxtonError, statusError } from "./caxton-error.ts";
+import type { Channel } from "./channel.ts";
+import { TaskAttempt, type TaskHandler } from "./task-attempt.ts";
+
+const SLOTS_DEFAULT = 10;
+const LEASE_DEFAULT_MS = 30_000;
+const REPORTS_MAX = 1000;
+const REQUEST_BYTES = 1024 * 1024;
+const BACKOFF_FIRST_MS = 50;
+/** Below the 5 s that leases last after a stream has broken. */
+const BACKOFF_MAX_MS = 1000;
+/** Interval of the checks for lapsed leases and for a silent node. */
+const CHECK_MS = 100;
+
+export interface ServeOptions {
+  /** Tasks that this program runs at once. Default: 10. */
+  readonly slots?: number | undefined;
+  /** Tasks that all programs of the queue run at once. If programs differ, the lowest limit counts. Default: no limit. */
+  readonly queueSlots?: number | undefined;
+  /** Time without a renewal after which an attempt counts as lost. Raise it if handlers block the event loop for long. Default: 30,000. */
+  readonly leaseMs?: number | undefined;
+  /** Called for problems that don't stop the program: a lost connection, or a result that came too late. By default they go to standard error. */
+  readonly onWarning?: ((text: string) => void) | undefined;
+}
+
+export interface TaskServer {
+  /** Resolves when a node has first admitted the program. Rejects like `closed`. */
+  readonly ready: Promise<void>;
+  /**
+   * Resolves after `stop`, or when the client is closed. Rejects if a node refuses the program for good, such as for a missing permission.
+   * It waits for any outage.
+   */
+  readonly closed: Promise<void>;
+  /** Takes no further tasks, and resolves when the running ones have ended and their results are durable. `abort` also aborts their signals. */
+  stop(options?: { readonly abort?: boolean }): Promise<void>;
+}
+
+type Stream = ClientDuplexStream<ServeTasksRequest, ServeTasksResponse>;
+
+export class QueueServer implements TaskServer {
+  readonly closed: Promise<void>;
+  readonly #whenAdmitted: Promise<void>;
+  readonly #channel: Channel;
+  readonly #handler: TaskHandler;
+  readonly #offer: ServeTasksRequest;
+  readonly #warn: (text: string) => void;
+  readonly #attempts = new Map<string, TaskAttempt>();
+  /** Attempts with a report that is not written on the present stream. */
+  readonly #due = new Set<TaskAttempt>();
+  /** Attempts whose final report is written on the present stream. */
+  readonly #written = new Set<TaskAttempt>();
+  #admitted!: () => void;
+  /** Undefined between streams, and when this side is closed. */
+  #stream: Stream | undefined;
+  /** Set when the present stream's node has sent them. */
+  #terms: TaskTerms | undefined;
+  /** Ends the present stream. */
+  #giveUp = (): void => undefined;
+  #heardMs = 0;
+  #checkedMs = performance.now();
+  #wasBusy = false;
+  #heartbeatAtMs = 0;
+  #isFlushing = false;
+  #isDraining = false;
+
+  constructor(channel: Channel, queue: string, handler: TaskHandler, options: ServeOptions) {
+    const [namespace, name, ...rest] = queue.split("/");
+    if (name === undefined || rest.length > 0)
+      throw new RangeError(`A queue is named namespace/name, not "${queue}"`);
+    const { slots = SLOTS_DEFAULT, queueSlots = 0, leaseMs = LEASE_DEFAULT_MS } = options;
+    for (const [key, value] of Object.entries({ slots, queueSlots, leaseMs }))
+      if (value !== value >>> 0)
+        throw new RangeError(`${key} must be a whole number, not ${value}`);
+    const host = hostname()
+      .replaceAll(/[^\w.-]/g, "")
+      .slice(0, 64);
+    const program = `${host}-${process.pid}-${randomBytes(4).toString("hex")}`;
+    const offer = { namespace: namespace!, queue: name, program, slots, queueSlots };
+    this.#offer = ServeTasksRequest.create({ ...offer, leaseMs: leaseMs || LEASE_DEFAULT_MS });
+    this.#channel = channel;
+    this.#handler = handler;
+    this.#warn = options.onWarning ?? ((text) => console.warn(`caxton: ${queue}: ${text}`));
+    const admitted = new Promise<void>((resolve) => (this.#admitted = resolve));
+    this.closed = this.#serve();
+    this.#whenAdmitted = admitted;
+  }
+
+  /** Made on request, so that a refusal is an unhandled rejection if the program awaits neither this nor `closed`. */
+  get ready(): Promise<void> {
+    return Promise.race([this.#whenAdmitted, this.closed]);
+  }
+
+  stop({ abort = false } = {}): Promise<void> {
+    this.#isDraining = true;
+    if (abort) this.#abortAll("The program is stopping.");
+    this.#heartbeat();
+    this.#closeIfDone();
+    return this.closed;
+  }
+
+  #isDone(): boolean {
+    return this.#channel.isClosed || (this.#isDraining && this.#attempts.size === 0);
+  }
+
+  async #serve(): Promise<void> {
+    const checks = setInterval(() => this.#check(), CHECK_MS);
+    try {
+      for (let failures = 0; !this.#isDone();) {
+        const error = await this.#serveStream();
+        const wasAdmitted = this.#terms !== undefined;
+        this.#terms = undefined;
+        if (this.#isDone()) return;
+        if (!this.#mayPass(error, wasAdmitted)) throw error;
+        failures = wasAdmitted ? 1 : failures + 1;
+        if (failures === 2) this.#warn(`can't reach a node, and keeps trying: ${error.message}`);
+        const delayMs = Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** (failures - 1));
+        await delay(delayMs * (0.5 + Math.random() / 2));
+      }
+    } finally {
+      clearInterval(checks);
+      this.#abortAll("The program has stopped serving its queue.");
+    }
+  }
+
+  #mayPass(error: Error, wasAdmitted: boolean): boolean {
+    if (!(error instanceof CaxtonError)) return false;
+    // A node ends a stream when its token expires. If the next token is refused too, the stream is not admitted.
+    if (error.status === "UNAUTHENTICATED") return wasAdmitted && this.#channel.renewsToken;
+    return (
+      error.retryable || error.status === "UNAVAILABLE" || error.status === "DEADLINE_EXCEEDED"
+    );
+  }
+
+  /** Resolves with the reason why the stream has ended. */
+  async #serveStream(): Promise<Error> {
+    const channel = this.#channel;
+    try {
+      const route = await channel.route(Date.now() + this.#offer.leaseMs / 2, new Set());
+      if (this.#isDone()) return new Error("The program has stopped.");
+      const stream = channel.duplex(TaskServiceService.serveTasks, route);
+      const ended = await this.#run(stream);
+      return channel.failure(ended, route);
+    } catch (error) {
+      return error as Error;
+    }
+  }
+
+  #run(stream: Stream): Promise<ServiceError> {
+    return new Promise((resolve) => {
+      let isEnded = false;
+      const end = (error: ServiceError): void => {
+        if (isEnded) return;
+        isEnded = true;
+        this.#stream = undefined;
+        stream.cancel();
+        resolve(error);
+      };
+      this.#giveUp = () => end(statusError(status.UNAVAILABLE, "The node does not answer."));
+      stream.on("data", (response: ServeTasksResponse) => isEnded || this.#received(response));
+      // The status may overtake the last responses.
+      stream.on("error", (error) => setImmediate(end, error as ServiceError));
+      stream.on("end", () =>
+        setImmediate(end, statusError(status.UNAVAILABLE, "The stream has ended.")),
+      );
+      this.#stream = stream;
+      this.#heardMs = performance.now();
+      this.#written.clear();
+      for (const attempt of this.#attempts.values()) this.#due.add(attempt);
+      this.#offer.stream++;
+      stream.write({
+        ...this.#offer,
+        held: [...this.#attempts.keys()],
+        draining: this.#isDraining,
+      });
+    });
+  }
+
+  #received({ terms, tasks, renewed, stop, accepted, refused }: ServeTasksResponse): void {
+    const nowMs = (this.#heardMs = performance.now());
+    if (terms !== undefined) {
+      this.#terms = terms;
+      this.#heartbeatAtMs = nowMs + terms.heartbeatMs;
+      this.#admitted();
+      this.#flushSoon();
+    }
+    for (const lease of renewed) {
+      const attempt = this.#attempts.get(lease);
+      if (attempt !== undefined) attempt.renewedMs = nowMs;
+    }
+    for (const lease of stop)
+      this.#attempts.get(lease)?.abort("The task was cancelled, or its time is over.");
+    for (const lease of accepted) this.#forget(lease);
+    for (const lease of refused) {
+      const attempt = this.#forget(lease);
+      if (attempt?.writes === 1 && !attempt.isAborted)
+        this.#warn(
+          "the end of an attempt came too late: its lease was lost, or its task had ended",
+        );
+    }
+    if (this.#stream !== undefined) for (const task of tasks) this.#start(task);
+    this.#closeIfDone();
+  }
+
+  #start(task: TaskMessage): void {
+    const attempt = new TaskAttempt(task.lease);
+    const changed = (): void => {
+      this.#due.add(attempt);
+      this.#flushSoon();
+    };
+    this.#attempts.set(task.lease, attempt);
+    void attempt.run(task, this.#handler, this.#terms!, changed).then(changed);
+  }
+
+  #forget(lease: string): TaskAttempt | undefined {
+    const attempt = this.#attempts.get(lease);
+    this.#attempts.delete(lease);
+    if (attempt !== undefined) this.#written.delete(attempt);
+    return attempt;
+  }
+
+  #flushSoon(): void {
+    if (this.#isFlushing) return;
+    this.#isFlushing = true;
+    setImmediate(() => {
+      this.#isFlushing = false;
+      if (this.#terms !== undefined)
+        while (this.#stream && this.#due.size > 0) this.#writeReports();
+    });
+  }
+
+  #writeReports(): void {
+    const reports: TaskReport[] = [];
+    let bytes = 0;
+    for (const attempt of this.#due) {
+      const own = [attempt.progress ?? [], attempt.final ?? []].flat();
+      bytes += own.reduce((sum, { content, error }) => sum + content.length + error.length, 0);
+      const isFull = bytes > REQUEST_BYTES || reports.length + own.length > REPORTS_MAX;
+      if (isFull && reports.length > 0) break;
+      for (const report of own) reports.push(report);
+      this.#due.delete(attempt);
+      attempt.progress = undefined;
+      if (attempt.final === undefined) continue;
+      attempt.writes++;
+      this.#written.add(attempt);
+    }
+    if (reports.length > 0) this.#stream!.write({ ...NO_FIELDS, reports });
+  }
+
+  #heartbeat(): void {
+    const held = [...this.#attempts.values()].filter((each) => !this.#written.has(each));
+    const draining = this.#isDraining;
+    this.#stream?.write({ ...NO_FIELDS, held: held.map(({ lease }) => lease), draining });
+  }
+
+  #check(): void {
+    const nowMs = performance.now();
+    const { leaseMs } = this.#offer;
+    // A process that was busy reads its sockets first.
+    const wasBusy = nowMs - this.#checkedMs > 2 * CHECK_MS && !this.#wasBusy;
+    [this.#checkedMs, this.#wasBusy] = [nowMs, wasBusy];
+    if (this.#terms !== undefined && nowMs >= this.#heartbeatAtMs) {
+      this.#heartbeatAtMs = nowMs + this.#terms.heartbeatMs;
+      this.#heartbeat();
+    }
+    if (wasBusy) return;
+    for (const attempt of this.#attempts.values())
+      if (nowMs - attempt.renewedMs > leaseMs)
+        attempt.abort("The task's lease could not be renewed.");
+    if (nowMs - this.#heardMs > leaseMs / 2) this.#giveUp();
+  }
+
+  #closeIfDone(): void {
+    if (!this.#isDone()) return;
+    this.#stream?.end();
+    this.#stream = undefined;
+  }
+
+  #abortAll(why: string): void {
+    for (const attempt of this.#attempts.values()) attempt.abort(why);
+  }
+}
+
+const NO_FIELDS = ServeTasksRequest.create();

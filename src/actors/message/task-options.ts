@@ -1,0 +1,58 @@
+/** Reads the queue and the options of a task from its ask (see task-headers.ts). */
+import { findHeader, receiverOf } from "./envelope.ts";
+import { TASK_ADDRESS, TASK_HEADERS } from "./task-headers.ts";
+
+export const QUEUE_NAME = /^[A-Za-z0-9][\w.-]{0,62}$/;
+export const QUEUE_NAME_RULE =
+  "must be 1 to 63 of A-Z, a-z, 0-9, _, - and dots, with a letter or digit first";
+
+const KEY_LENGTH_MAX = 256;
+const RETRY_DELAY_MS_MAX = 60_000;
+
+export interface TaskOptions {
+  readonly attemptsMax: number;
+  readonly attemptTimeoutMs: number;
+  /** Delay before the second attempt. */
+  readonly retryDelayMs: number;
+  /** Set if the agent has chosen the key. */
+  readonly idempotencyKey: string | undefined;
+}
+
+const DEFAULTS = { attemptsMax: 5, attemptTimeoutMs: 3_600_000, retryDelayMs: 1000 };
+
+export function queueNameOf(envelope: Buffer): string {
+  return receiverOf(envelope).slice(TASK_ADDRESS.length);
+}
+
+export function taskOptionsOf(envelope: Buffer): TaskOptions {
+  const numberOf = (name: keyof typeof DEFAULTS): number => {
+    const text = findHeader(envelope, 0, TASK_HEADERS[name]);
+    return text === undefined ? DEFAULTS[name] : Number(text.trim() || NaN);
+  };
+  return {
+    attemptsMax: numberOf("attemptsMax"),
+    attemptTimeoutMs: numberOf("attemptTimeoutMs"),
+    retryDelayMs: numberOf("retryDelayMs"),
+    idempotencyKey: findHeader(envelope, 0, TASK_HEADERS.idempotencyKey),
+  };
+}
+
+/** Returns why a task can't be run, or undefined if it can. */
+export function taskRefusal(queue: string, options: TaskOptions): string | undefined {
+  const { attemptsMax, attemptTimeoutMs, retryDelayMs, idempotencyKey: key } = options;
+  if (!QUEUE_NAME.test(queue)) return `the queue's name ${QUEUE_NAME_RULE}`;
+  if (!(attemptsMax >= 1 && attemptsMax === Math.floor(attemptsMax)))
+    return "the most attempts must be a whole number from 1, or infinite";
+  if (!(attemptTimeoutMs > 0)) return "the timeout of an attempt must be above 0";
+  if (!(retryDelayMs >= 0 && retryDelayMs < Infinity))
+    return "the retry delay must be finite and not negative";
+  if (key !== undefined && (key === "" || key.length > KEY_LENGTH_MAX))
+    return `the idempotency key must have 1 to ${KEY_LENGTH_MAX} characters`;
+  return undefined;
+}
+
+/** Returns the delay after a number of failed attempts. It doubles, up to a minute or the first delay. */
+export function retryDelayOf({ retryDelayMs }: TaskOptions, failures: number): number {
+  const grownMs = retryDelayMs * 2 ** Math.min(failures - 1, 32);
+  return Math.min(grownMs, Math.max(retryDelayMs, RETRY_DELAY_MS_MAX));
+}

@@ -1,0 +1,190 @@
+/**
+ * Follows the running attempts at a partition's tasks to their end.
+ *
+ * Owns their leases. Renewals are not logged, so each lease begins again when the partition is opened.
+ * 1. Only a report with the lease of the running attempt counts, and only the first final one.
+ * 2. A report is answered when its effects are durable.
+ */
+import { asBuffer } from "../../../base/bytes.ts";
+import { LOG_WARN } from "../../contract/watch.ts";
+import { retryDelayOf } from "../../message/task-options.ts";
+import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
+import type { PartitionProcessor } from "../processor.ts";
+import { shortReason } from "../state/availability.ts";
+import type { TaskControl } from "../state/pending-task.ts";
+import type { AttemptEnd, LeaseReport, LeaseReports, TaskContent } from "./task-protocol.ts";
+import type { QueuedTask } from "./task-queue.ts";
+import { namesOf, type TaskQueues } from "./task-queues.ts";
+
+/** Least time that a program has to find the new owner of a partition. */
+const INHERITED_LEASE_MS_MIN = 30_000;
+/** Least time between two passes over the running attempts. */
+const SWEEP_MS = 100;
+/** Space for an entry with a shortened error, in which JSON may escape each character. */
+const ENTRY_BYTES = 3 * SMALL_ENTRY_BYTES;
+
+export class TaskAttempts {
+  /** On the `servedMs` clock. */
+  nextTickMs = Infinity;
+  readonly #host: PartitionProcessor;
+  readonly #tasks: TaskQueues;
+
+  constructor(host: PartitionProcessor, tasks: TaskQueues) {
+    this.#host = host;
+    this.#tasks = tasks;
+  }
+
+  begin(queued: QueuedTask, leaseMs: number): void {
+    const attempt = queued.task.attempt!;
+    queued.queue.started(queued, attempt);
+    queued.stream = attempt.stream;
+    this.#setLease(queued, this.#host.clock.servedMs() + leaseMs);
+  }
+
+  /** Called for an attempt that an earlier owner has started. */
+  inherit(queued: QueuedTask): void {
+    this.begin(queued, Math.max(queued.task.attempt!.leaseMs, INHERITED_LEASE_MS_MIN));
+  }
+
+  #setLease(queued: QueuedTask, untilMs: number): void {
+    queued.leaseUntilMs = untilMs;
+    this.nextTickMs = Math.min(this.nextTickMs, untilMs, timeoutAtMs(queued));
+  }
+
+  tick(nowMs: number): void {
+    if (this.nextTickMs > nowMs) return;
+    let nextMs = Infinity;
+    for (const { running } of this.#tasks.queues.values()) {
+      for (const queued of running) {
+        const dueMs = Math.min(queued.leaseUntilMs, timeoutAtMs(queued));
+        if (dueMs > nowMs || queued.isEnding) nextMs = Math.min(nextMs, dueMs);
+        else this.#cutOff(queued, nowMs);
+      }
+    }
+    this.nextTickMs = Math.max(nextMs, nowMs + SWEEP_MS);
+  }
+
+  #cutOff(queued: QueuedTask, nowMs: number): void {
+    const why =
+      timeoutAtMs(queued) <= nowMs
+        ? `took longer than its timeout of ${queued.options.attemptTimeoutMs} ms`
+        : `was lost: the program ${queued.task.attempt!.program} has stopped, or has not renewed its lease`;
+    this.#failed(queued, why, true);
+  }
+
+  report(request: LeaseReports, answer: (areValid: boolean[]) => void): void {
+    const { frames } = this.#host;
+    let unwritten = 1;
+    const written = (): void => {
+      if (--unwritten === 0) frames.afterCommit(() => answer(areValid));
+    };
+    if (request.isComplete === true) this.#releaseOthers(request);
+    const areValid = request.reports.map((report) => {
+      const queued = this.#attemptOf(request, report);
+      if (queued === undefined) return false;
+      const { end } = report;
+      if (queued.isEnding && queued.onWritten === undefined) return false;
+      if (end !== undefined) {
+        unwritten++;
+        (queued.onWritten ??= []).push(written);
+      }
+      if (!queued.isEnding) this.#take(queued, request.stream, report);
+      return true;
+    });
+    frames.whenSpace(0, written);
+  }
+
+  #attemptOf(
+    { queue, program }: LeaseReports,
+    { ask, stream, claim }: LeaseReport,
+  ): QueuedTask | undefined {
+    const queued = this.#tasks.byAsk.get(ask);
+    const attempt = queued?.queue.name === queue ? queued.task.attempt : undefined;
+    const isSame = attempt?.program === program && attempt.stream === stream;
+    return isSame && attempt.claim === claim ? queued : undefined;
+  }
+
+  #take(queued: QueuedTask, stream: number, { leftMs, progress, end }: LeaseReport): void {
+    // The node of an earlier stream may notice its break only after the program has opened the next one.
+    if (stream >= queued.stream) {
+      queued.stream = stream;
+      if (leftMs !== undefined) this.#setLease(queued, this.#host.clock.servedMs() + leftMs);
+      if (progress !== undefined) this.#progress(queued, progress);
+    }
+    if (end !== undefined) this.#end(queued, end);
+  }
+
+  #progress(queued: QueuedTask, { contentType, content }: TaskContent): void {
+    const { ask, task, queue } = queued;
+    const base64 = asBuffer(content).toString("base64");
+    this.#host.frames.whenSpace(SMALL_ENTRY_BYTES + base64.length, () => {
+      if (!queue.running.has(queued)) return;
+      const progress = { number: (task.progress?.number ?? 0) + 1, contentType, base64 };
+      this.#tasks.write({ kind: "task-progress", ...namesOf(queue, [queued]), progress });
+      this.#tasks.watched(ask);
+    });
+  }
+
+  #end(queued: QueuedTask, end: AttemptEnd): void {
+    queued.isEnding = true;
+    if (end.kind === "succeeded") this.#tasks.succeed(queued, end);
+    else if (end.kind === "released")
+      this.#requeue(queued, { kind: "task-release", ...namesOf(queued.queue, [queued]) });
+    else if (end.kind === "rejected")
+      this.#tasks.fail(queued, "TASK_REJECTED", `was rejected: ${end.error}`);
+    else if (end.kind === "failed") this.#failed(queued, `failed: ${end.error}`, false);
+    else this.#failed(queued, `was interrupted: ${end.error}`, true);
+  }
+
+  /** `why` continues a sentence about the attempt. */
+  #failed(queued: QueuedTask, why: string, isCutOff: boolean): void {
+    const { ask, task, queue, options } = queued;
+    const { clock, ports } = this.#host;
+    const count = (task.failures?.count ?? 0) + 1;
+    const isInDoubt = isCutOff || task.failures?.isInDoubt === true;
+    queued.isEnding = true;
+    if (count >= options.attemptsMax) {
+      const code = isInDoubt ? "OUTCOME_UNKNOWN" : "TASK_FAILED";
+      const earlier =
+        isInDoubt && !isCutOff ? "may have taken effect in an earlier attempt, and " : "";
+      this.#tasks.fail(queued, code, `${earlier}has no attempt left: attempt ${count} ${why}`);
+      return;
+    }
+    const lastError = shortReason(why);
+    const line = `a task in the queue ${queue.name} will be retried: attempt ${count} ${lastError}`;
+    ports.logError(ask.actor.address, line, LOG_WARN);
+    const retryAtMs = clock.servedMs() + retryDelayOf(options, count);
+    const failures = { count, lastError, isInDoubt, retryAtMs };
+    this.#requeue(queued, { kind: "task-retry", ...namesOf(queue, [queued]), failures });
+  }
+
+  #requeue(queued: QueuedTask, control: TaskControl): void {
+    const { queue } = queued;
+    this.#host.frames.whenSpace(ENTRY_BYTES, () => {
+      if (!queue.running.has(queued)) return;
+      const { onWritten } = queued;
+      queue.stopped(queued);
+      this.#tasks.write(control);
+      queued.isEnding = false;
+      queued.onWritten = undefined;
+      if (onWritten === undefined) this.#tasks.watches.wake(queue.name, "stopped", 1);
+      for (const written of onWritten ?? []) written();
+      this.#tasks.enqueue(queued);
+    });
+  }
+
+  /** Releases the tasks that an earlier stream of the program has claimed, and that the program has not got. */
+  #releaseOthers({ queue, program, stream, reports }: LeaseReports): void {
+    const held = new Set(reports.map(({ ask, stream: of, claim }) => `${ask} ${of} ${claim}`));
+    for (const queued of this.#tasks.queues.get(queue)?.running ?? []) {
+      const attempt = queued.task.attempt!;
+      if (attempt.program !== program || attempt.stream >= stream || queued.isEnding) continue;
+      if (!held.has(`${queued.ask.number} ${attempt.stream} ${attempt.claim}`))
+        this.#end(queued, { kind: "released" });
+    }
+  }
+}
+
+function timeoutAtMs({ task, options }: QueuedTask): number {
+  return task.attempt!.startedMs + options.attemptTimeoutMs;
+}

@@ -1,0 +1,127 @@
+/** The queries by which the node of a task program works with the partitions. All need cluster version 12. A `queue` has the form `namespace/name`. */
+import type { Claim, TaskProgress } from "../state/pending-task.ts";
+
+/** The longest time for which a partition holds a `task-watch`. It is below the timeout of calls between nodes. */
+export const WATCH_MS = 10_000;
+export const CLAIM_TASKS_MAX = 1000;
+
+interface OfQueue {
+  readonly queue: string;
+}
+
+export interface TaskWatch extends OfQueue {
+  /** Waits for a task that can start, or for an attempt that ends without a report of its program. */
+  readonly until: "ready" | "stopped";
+}
+
+/** A repeat gets the tasks of the first request. */
+export interface TaskClaim extends OfQueue, Claim {
+  readonly tasksMax: number;
+  readonly leaseMs: number;
+}
+
+/** What is known of a task outside its partition. */
+export interface TaskFacts {
+  readonly messageId: string;
+  /** Set if the idempotency key does not derive from the message id. */
+  readonly ownKey: string | undefined;
+  readonly failures: number;
+  readonly progress: TaskProgress | undefined;
+}
+
+export interface ClaimedTask extends TaskFacts {
+  readonly ask: number;
+  readonly envelope: Uint8Array;
+  readonly timeoutMs: number;
+}
+
+export interface ClaimAnswer {
+  readonly tasks: readonly ClaimedTask[];
+  /** Number of further tasks that can start. */
+  readonly ready: number;
+}
+
+export interface TaskContent {
+  readonly contentType: string;
+  readonly content: Uint8Array;
+}
+
+/** How an attempt has ended. A task is `released` if it has not reached the program. */
+export type AttemptEnd =
+  | ({ readonly kind: "succeeded" } & TaskContent)
+  | { readonly kind: "failed" | "rejected" | "interrupted"; readonly error: string }
+  | { readonly kind: "released" };
+
+export interface LeaseReport extends Omit<Claim, "program"> {
+  readonly ask: number;
+  /** Makes the lease end after this time. */
+  readonly leftMs?: number | undefined;
+  readonly progress?: TaskContent | undefined;
+  readonly end?: AttemptEnd | undefined;
+}
+
+/** The answer says for each report whether its lease was valid. */
+export interface LeaseReports extends OfQueue, Omit<Claim, "claim"> {
+  readonly reports: readonly LeaseReport[];
+  /** Says that the program has no other leases of its earlier streams in this partition. */
+  readonly isComplete?: boolean | undefined;
+}
+
+/** Sent to the queue's home partition, which has the hash of its name. */
+export interface ProgramStatus extends OfQueue, Omit<Claim, "claim"> {
+  /** 0 if the program takes no tasks. */
+  readonly slots: number;
+  readonly queueSlots: number;
+  /** Slots in use, and further ones that the program wants to use. */
+  readonly used: number;
+  readonly wanted: number;
+  /** Time after which the status lapses. */
+  readonly leftMs: number;
+  /** Set in reply to "needs-census". */
+  readonly census?: readonly ProgramAttempts[] | undefined;
+}
+
+export interface ProgramAttempts {
+  readonly program: string;
+  readonly leftMs: number;
+}
+
+export type ProgramAnswer =
+  | { readonly kind: "unlimited" }
+  | { readonly kind: "needs-census" }
+  /** `free` is negative if more slots are in use than the limit allows. */
+  | { readonly kind: "limited"; readonly free: number };
+
+/** A queue, as far as one partition knows it. Only its home partition has the programs. */
+export interface QueueShare extends OfQueue {
+  readonly waiting: number;
+  readonly running: number;
+  readonly oldestWaitingMs: number;
+  readonly programs: number;
+  readonly slots: number;
+  readonly queueSlots: number;
+}
+
+export interface ListedTask extends TaskFacts {
+  readonly sender: string;
+  readonly ageMs: number;
+  readonly program: string | undefined;
+  readonly retryInMs: number;
+  readonly lastError: string;
+}
+
+export interface TaskReads {
+  /** Answers with the number of tasks that can start, or with 1 if an attempt has stopped. The answer is 0 after WATCH_MS. */
+  "task-watch": [TaskWatch, number];
+  /** Has one item for each running attempt. */
+  "task-census": [OfQueue, ProgramAttempts[]];
+  queues: [unknown, QueueShare[] | undefined];
+  /** The oldest tasks of a queue. */
+  tasks: [OfQueue & { readonly max: number }, ListedTask[]];
+}
+
+export interface TaskCommands {
+  "task-claim": [TaskClaim, ClaimAnswer];
+  "task-reports": [LeaseReports, boolean[]];
+  "task-program": [ProgramStatus, ProgramAnswer];
+}

@@ -1,0 +1,281 @@
+/**
+ * Keeps the tasks of a partition's actors in their queues, and starts them for programs. ADR 26 has the design.
+ *
+ * Owns the order of the waiting tasks. It is not logged, and is rebuilt when the partition is opened.
+ * 1. A program gets a task only when the entry that starts its attempt is durable.
+ * 2. The callbacks of the state can come in the middle of a turn's entry, so they leave all writing to `tick`.
+ */
+import { MinHeap } from "../../../base/collections/heap.ts";
+import { Queue } from "../../../base/collections/queue.ts";
+import { SOURCE_SYSTEM } from "../../../storage/frame-codec.ts";
+import { FLAG_REPLY } from "../../message/envelope-codes.ts";
+import { encodeEnvelope, receiverOf } from "../../message/envelope.ts";
+import { isFromBefore, isMarkedAsOld } from "../../message/old-work.ts";
+import { PROGRESS_ADDRESS, PROGRESS_HEADER } from "../../message/task-headers.ts";
+import { queueNameOf, taskOptionsOf, taskRefusal } from "../../message/task-options.ts";
+import { encodeControl } from "../control.ts";
+import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
+import type { PartitionProcessor } from "../processor.ts";
+import type { PendingAsk } from "../state/actor.ts";
+import { unavailabilityOf } from "../state/availability.ts";
+import { applyTaskControl, type TaskControl } from "../state/pending-task.ts";
+import { QueuePrograms } from "./queue-programs.ts";
+import { TaskAttempts } from "./task-attempts.ts";
+import type { ClaimAnswer, TaskClaim, TaskContent, TaskWatch } from "./task-protocol.ts";
+import { type QueuedTask, TaskQueue } from "./task-queue.ts";
+import { claimedOf } from "./task-views.ts";
+import { TaskWatches } from "./task-watches.ts";
+
+/** Size at which a claim takes no further task. */
+const CLAIM_BYTES = 1024 * 1024;
+/** Space for the number of an ask in an entry. */
+const ASK_BYTES = 20;
+
+export class TaskQueues {
+  /** By name, in the form `namespace/name`. A queue without tasks is removed. */
+  readonly queues = new Map<string, TaskQueue>();
+  readonly byAsk = new Map<number, QueuedTask>();
+  readonly watches = new TaskWatches();
+  readonly programs = new QueuePrograms();
+  readonly attempts: TaskAttempts;
+  readonly #host: PartitionProcessor;
+  /** Numbers of the asks whose tasks wait for a retry, on the `servedMs` clock. */
+  readonly #retries = new MinHeap<number>();
+  /** Tasks that wait until their agent is resumed or their actor is released. */
+  readonly #parked = new Set<QueuedTask>();
+  readonly #jobs = new Queue<() => void>();
+
+  constructor(host: PartitionProcessor) {
+    this.#host = host;
+    this.attempts = new TaskAttempts(host, this);
+  }
+
+  /** Called when the partition takes up work. */
+  resume(): void {
+    const { asks, local } = this.#host.state;
+    local.tasks = this;
+    for (const ask of asks.values()) if (ask.task !== undefined) this.added(ask);
+  }
+
+  added(ask: PendingAsk): void {
+    const task = ask.task!;
+    const [name, options] = [queueNameOf(task.envelope), taskOptionsOf(task.envelope)];
+    const refusal = taskRefusal(name, options);
+    if (refusal !== undefined) {
+      const { failures } = this.#host.mail;
+      this.#jobs.push(() => {
+        if (this.#isOpen(ask)) failures.failAsk(ask.actor, ask.number, "INVALID_ARGUMENT", refusal);
+      });
+      return;
+    }
+    const queue = this.queues.getOrInsertComputed(
+      `${ask.actor.agent.namespace}/${name}`,
+      (key) => new TaskQueue(key),
+    );
+    const live = { leaseUntilMs: 0, stream: 0, isEnding: false, onWritten: undefined };
+    const queued = { ask, task, queue, options, ...live };
+    queue.all.add(queued);
+    this.byAsk.set(ask.number, queued);
+    if (task.attempt === undefined) this.enqueue(queued);
+    else this.attempts.inherit(queued);
+    if (task.watcher !== undefined) this.watched(ask);
+  }
+
+  ended(ask: PendingAsk): void {
+    const queued = this.byAsk.get(ask.number);
+    if (queued === undefined) return;
+    const { queue, onWritten } = queued;
+    if (queue.running.has(queued) && onWritten === undefined)
+      this.watches.wake(queue.name, "stopped", 1);
+    this.byAsk.delete(ask.number);
+    this.#parked.delete(queued);
+    queue.remove(queued);
+    if (queue.all.size === 0) this.queues.delete(queue.name);
+    for (const written of onWritten ?? []) written();
+  }
+
+  /** Called when a task has new progress, or its actor has asked for it. */
+  watched(ask: PendingAsk): void {
+    this.#jobs.push(() => {
+      const { watcher, progress } = ask.task!;
+      const waiting = watcher && ask.actor.asks.get(watcher.ask);
+      if (waiting === undefined || progress === undefined || progress.number <= watcher!.seen)
+        return;
+      const { contentType, base64, number } = progress;
+      const content = { contentType, content: Buffer.from(base64, "base64") };
+      const headers = { [PROGRESS_HEADER]: String(number) };
+      this.#reply(waiting, `${PROGRESS_ADDRESS}${ask.number}`, content, headers);
+    });
+  }
+
+  /** Called after an entry that may have made actors available. */
+  availabilityChanged(): void {
+    for (const queued of this.#parked) {
+      const { actor } = queued.ask;
+      if (unavailabilityOf(actor.agent, actor) !== undefined) continue;
+      this.#parked.delete(queued);
+      this.enqueue(queued);
+    }
+  }
+
+  /** Makes a task without an attempt wait for its next one. */
+  enqueue(queued: QueuedTask): void {
+    const { ask, task, queue } = queued;
+    const retryAtMs = task.failures?.retryAtMs;
+    if (retryAtMs !== undefined && retryAtMs > this.#host.clock.servedMs()) {
+      this.#retries.push(retryAtMs, ask.number);
+      return;
+    }
+    queue.makeReady(queued);
+    if (!this.#host.oldWork.isPaused) this.watches.wake(queue.name, "ready", queue.ready);
+  }
+
+  /** Called when the pause after a restore may have ended. */
+  pauseEnded(): void {
+    for (const { name } of this.queues.values()) {
+      const ready = this.#readyIn(name);
+      if (ready > 0) this.watches.wake(name, "ready", ready);
+    }
+  }
+
+  /** On the `servedMs` clock. */
+  get nextTickMs(): number {
+    const { watches, attempts } = this;
+    if (this.#jobs.length > 0) return 0;
+    return Math.min(this.#retries.minKey, watches.nextTickMs, attempts.nextTickMs);
+  }
+
+  tick(nowMs: number): void {
+    while (this.#jobs.length > 0) this.#jobs.shift()!();
+    while (this.#retries.minKey <= nowMs) {
+      const queued = this.byAsk.get(this.#retries.pop()!);
+      if (queued !== undefined) this.enqueue(queued);
+    }
+    this.attempts.tick(nowMs);
+    this.watches.tick(nowMs);
+  }
+
+  watch(watch: TaskWatch, answer: (count: number) => void): void {
+    const ready = watch.until === "ready" ? this.#readyIn(watch.queue) : 0;
+    if (ready > 0) answer(ready);
+    else this.watches.add(watch, this.#host.clock.servedMs(), answer);
+  }
+
+  #readyIn(queue: string): number {
+    return this.#host.oldWork.isPaused ? 0 : (this.queues.get(queue)?.ready ?? 0);
+  }
+
+  claim(claim: TaskClaim, answer: (answer: ClaimAnswer) => void): void {
+    const { frames, clock } = this.#host;
+    frames.whenSpace(SMALL_ENTRY_BYTES + claim.tasksMax * ASK_BYTES, () => {
+      const queue = this.queues.get(claim.queue);
+      const started = queue && (queue.claimedBy(claim) ?? this.#start(queue, claim));
+      const nowMs = clock.servedMs();
+      const tasks = Array.from(started ?? [], (each) => claimedOf(each, frames.epoch, nowMs));
+      const respond = (): void => answer({ tasks, ready: this.#readyIn(claim.queue) });
+      if (tasks.length === 0) respond();
+      else frames.afterCommit(respond);
+    });
+  }
+
+  #start(queue: TaskQueue, { tasksMax, program, stream, claim, leaseMs }: TaskClaim): QueuedTask[] {
+    if (this.#readyIn(queue.name) === 0) return [];
+    const tasks: QueuedTask[] = [];
+    let bytes = 0;
+    for (const queued of queue.takeReady()) {
+      if (!this.#mayStart(queued)) continue;
+      bytes += queued.task.envelope.length;
+      if (tasks.push(queued) === tasksMax || bytes >= CLAIM_BYTES) break;
+    }
+    const attempt = { program, stream, claim, leaseMs, startedMs: this.#host.clock.servedMs() };
+    this.write({ kind: "task-start", ...namesOf(queue, tasks), attempt });
+    for (const queued of tasks) this.attempts.begin(queued, leaseMs);
+    return tasks;
+  }
+
+  /** Parks or fails a task that may not start. */
+  #mayStart(queued: QueuedTask): boolean {
+    const { actor } = queued.ask;
+    if (unavailabilityOf(actor.agent, actor) !== undefined) {
+      this.#parked.add(queued);
+      return false;
+    }
+    if (!this.#repeatsOldServer(queued)) return true;
+    const reason = "was not started: the server was restored, and the old one may have run it";
+    this.#jobs.push(() => this.fail(queued, "OUTCOME_UNKNOWN", reason));
+    return false;
+  }
+
+  /** Whether the server before a restore may have run the task, and either a retry is forbidden or the program could not detect it. */
+  #repeatsOldServer({ task: { envelope }, options }: QueuedTask): boolean {
+    const restore = this.#host.ports.afterRestore();
+    if (restore === undefined || restore.resumed?.repeatsCalls === true) return false;
+    const hasSameId = isFromBefore(restore, envelope, 0);
+    if (!hasSameId && !isMarkedAsOld(envelope, 0)) return false;
+    return options.attemptsMax === 1 || (!hasSameId && options.idempotencyKey === undefined);
+  }
+
+  /** Logs and applies an entry, for which the open frame must have space. The tasks of ephemeral actors are not in the log. */
+  write(control: TaskControl): void {
+    const { state, frames } = this.#host;
+    const asks = control.asks.filter((ask) => !state.asks.get(ask)!.actor.agent.isEphemeral);
+    if (asks.length > 0) frames.writer.control(encodeControl({ ...control, asks }));
+    applyTaskControl(state.asks, control);
+  }
+
+  /** Answers a task's ask with a result. */
+  succeed({ ask, task }: QueuedTask, result: TaskContent): void {
+    this.#reply(ask, receiverOf(task.envelope), result);
+  }
+
+  /** Answers a task's ask with a failure. `reason` continues a sentence about the task. */
+  fail({ ask, task }: QueuedTask, code: string, reason: string): void {
+    if (!this.#isOpen(ask)) return;
+    const text = `the task in the queue ${queueNameOf(task.envelope)} ${reason}`;
+    this.#host.mail.failures.failAsk(ask.actor, ask.number, code, text);
+  }
+
+  /** Called when the deadline of an ask has passed. Returns false if the ask is no queued task. */
+  expire(ask: PendingAsk): boolean {
+    const queued = this.byAsk.get(ask.number);
+    if (queued === undefined) return false;
+    const { attempt, failures } = queued.task;
+    const last = failures ? `; the last attempt ${failures.lastError}` : "";
+    if (attempt !== undefined)
+      this.fail(queued, "OUTCOME_UNKNOWN", "was still running at its deadline");
+    else if (failures === undefined)
+      this.fail(queued, "ASK_TIMEOUT", "was not started before its deadline");
+    else {
+      const code = failures.isInDoubt ? "OUTCOME_UNKNOWN" : "ASK_TIMEOUT";
+      this.fail(queued, code, `has not succeeded before its deadline${last}`);
+    }
+    return true;
+  }
+
+  #reply(
+    ask: PendingAsk,
+    sender: string,
+    { contentType, content }: TaskContent,
+    headers: Readonly<Record<string, string>> = {},
+  ): void {
+    const { actor, number } = ask;
+    const head = { flags: FLAG_REPLY, id: "", sender, receiver: actor.address };
+    const envelope = encodeEnvelope(
+      { ...head, correlation: BigInt(number) },
+      { contentType, content, headers },
+    );
+    this.#host.mail.acceptOwn(SOURCE_SYSTEM, actor, envelope, () => this.#isOpen(ask));
+  }
+
+  #isOpen(ask: PendingAsk): boolean {
+    return this.#host.state.asks.get(ask.number) === ask;
+  }
+}
+
+/** Returns the fields by which an entry names its tasks. */
+export function namesOf(
+  { name }: TaskQueue,
+  tasks: readonly QueuedTask[],
+): Pick<TaskControl, "queue" | "asks"> {
+  return { queue: name, asks: tasks.map(({ ask }) => ask.number) };
+}

@@ -1,0 +1,72 @@
+/** Describes a partition's tasks and queues, for programs and operators. */
+import { idOf } from "../../message/envelope.ts";
+import type { PartitionProcessor } from "../processor.ts";
+import type {
+  ClaimedTask,
+  ListedTask,
+  ProgramAttempts,
+  QueueShare,
+  TaskFacts,
+} from "./task-protocol.ts";
+import type { QueuedTask } from "./task-queue.ts";
+
+function factsOf({ ask, task, options }: QueuedTask, epoch: number): TaskFacts {
+  const messageId = idOf(task.envelope);
+  // The message ids of an ephemeral actor are not logged, and are used again in a later epoch.
+  const unloggedKey = ask.actor.agent.isEphemeral ? `${messageId}-e${epoch}` : undefined;
+  const ownKey = options.idempotencyKey ?? unloggedKey;
+  return { messageId, ownKey, failures: task.failures?.count ?? 0, progress: task.progress };
+}
+
+export function claimedOf(queued: QueuedTask, epoch: number, nowMs: number): ClaimedTask {
+  const { ask, task, options } = queued;
+  const endMs = Math.min(ask.deadlineMs, task.attempt!.startedMs + options.attemptTimeoutMs);
+  const { envelope } = task;
+  return { ...factsOf(queued, epoch), ask: ask.number, envelope, timeoutMs: endMs - nowMs };
+}
+
+export function queueShares({ tasks, clock }: PartitionProcessor): QueueShare[] {
+  const nowMs = clock.servedMs();
+  const served = tasks.programs.served(nowMs);
+  return Array.from(new Set([...tasks.queues.keys(), ...served.keys()]), (name) => {
+    const queue = tasks.queues.get(name);
+    const running = queue?.running.size ?? 0;
+    const oldest = queue?.all.values().find(({ task }) => task.attempt === undefined);
+    return {
+      queue: name,
+      waiting: (queue?.all.size ?? 0) - running,
+      running,
+      oldestWaitingMs: oldest === undefined ? 0 : Math.max(1, nowMs - oldest.task.createdMs),
+      ...(served.get(name) ?? { programs: 0, slots: 0, queueSlots: 0 }),
+    };
+  });
+}
+
+export function oldestTasks(
+  { tasks, clock, frames }: PartitionProcessor,
+  { queue, max }: { readonly queue: string; readonly max: number },
+): ListedTask[] {
+  const nowMs = clock.servedMs();
+  return Array.from(tasks.queues.get(queue)?.all.values().take(max) ?? [], (queued) => {
+    const { createdMs, attempt, failures } = queued.task;
+    return {
+      ...factsOf(queued, frames.epoch),
+      sender: queued.ask.actor.address,
+      ageMs: nowMs - createdMs,
+      program: attempt?.program,
+      retryInMs: Math.max(0, (failures?.retryAtMs ?? 0) - nowMs),
+      lastError: failures?.lastError ?? "",
+    };
+  });
+}
+
+export function censusOf(
+  { tasks, clock }: PartitionProcessor,
+  { queue }: { readonly queue: string },
+): ProgramAttempts[] {
+  const nowMs = clock.servedMs();
+  return Array.from(tasks.queues.get(queue)?.running ?? [], ({ task, leaseUntilMs }) => ({
+    program: task.attempt!.program,
+    leftMs: leaseUntilMs - nowMs,
+  }));
+}
