@@ -14,6 +14,8 @@ import { bytes } from "../../support/wire.ts";
 import { until } from "../../support/until.ts";
 
 const DEDUP_WINDOW_MS = 1000;
+/** A frame has 1 MB, and limits.messageBytesMax of this node is 16 MiB. */
+const PAYLOAD_BYTES_MAX = 20_000_000;
 
 let directory: ReturnType<typeof newDirectory>;
 let server: NatsServer;
@@ -22,7 +24,7 @@ let node: DoorNode;
 
 beforeEach(async () => {
   directory = newDirectory();
-  server = await startDoorServer({ maxPayloadBytes: 4_000_000 });
+  server = await startDoorServer({ maxPayloadBytes: PAYLOAD_BYTES_MAX });
   client = await connectAs(server, "client");
   await start();
 });
@@ -79,11 +81,32 @@ test("a message that no frame can hold arrives whole, and so do the later ones",
     drained: () => Promise.resolve(),
     closed: () => undefined,
   });
-  await jetstream(client).publish("caxton.v1.topic.feeds.one", Buffer.alloc(3_000_000));
+  await jetstream(client).publish("caxton.v1.topic.feeds.one", Buffer.alloc(16_000_000));
   await publish("feeds.one", 1, 3);
   await expect.poll(() => stateOf("sequence", "feed")).toBe(inOrder(3));
-  await expect.poll(() => sizes).toEqual([3_000_000, 6, 6, 6]);
+  await expect.poll(() => sizes).toEqual([16_000_000, 6, 6, 6]);
 });
+
+test.for([
+  ["the topic stream", 17_000_000, "caxton.v1.topic.feeds.one"],
+  // Its dead letter has no space for the content.
+  ["the topic stream", PAYLOAD_BYTES_MAX - 1000, "caxton.v1.topic.feeds.one"],
+  ["the send stream", 3_000_000, "caxton.v1.send.default.sequence.default"],
+] as const)(
+  "%s refuses %i bytes visibly, and delivers the later messages",
+  async ([, size, subject]) => {
+    await node.deploy("sequence", "{subscribe: [feeds.*]}");
+    const letters = client.subscribe("caxton.v1.events.dead-letter", { max: 1 });
+    await client.flush();
+    const js = jetstream(client);
+    await js.publish(subject, Buffer.alloc(size));
+    for (const n of [1, 2, 3]) await js.publish(subject, `feed ${n}`);
+    await expect.poll(() => stateOf("sequence", "feed")).toBe(inOrder(3));
+    for await (const letter of letters) {
+      expect(letter.headers?.get("Caxton-Error-Code")).toBe("MESSAGE_TOO_LARGE");
+    }
+  },
+);
 
 test("two agents of one partition both get it", async () => {
   for (const name of ["adder", "sequence", "echo", "probe"]) {
