@@ -71,6 +71,30 @@ export async function onMessage({ text, headers }, ctx) {
       throw argument === "terminal" ? new TerminalError("botched") : new Error("botched", { cause });
     }
   }
+  if (verb === "leave") {
+    const attempt = (code) => Promise.resolve().then(code).then(() => notes.push("done"), () => notes.push("refused"));
+    const leave = async () => {
+      let body;
+      const upload = fetch(url("late"), { method: "POST", body: new ReadableStream({ start: (given) => (body = given) }), duplex: "half" });
+      await ctx.sleep(1e9).catch(() => {});
+      body.close();
+      await Promise.all([
+        () => upload,
+        () => fetch(url("late"), { signal: AbortSignal.timeout(1e9) }),
+        () => note("late"),
+        () => ctx.send(at(name), "note - late"),
+        () => ctx.state.put("late", ""),
+        () => ctx.sleep(1),
+      ].map(attempt));
+      await new Promise((resolve) => (AbortSignal.timeout(1).onabort = resolve));
+      await new Promise((resolve) => setTimeout(resolve, 1));
+      await attempt(() => fetch(url("late")));
+    };
+    try { await fetch(url("hang")); } finally {
+      void leave();
+      await (argument === "throws" ? Promise.reject(new Error("botched")) : ctx.sleep(1e9));
+    }
+  }
   if (["shield", "saga", "release", "second"].includes(verb)) {
     const pay = async () => { await fetch(url("hang")); await note("paid"); };
     if (verb === "shield") await ctx.shield(pay);

@@ -259,3 +259,21 @@ test("shielded code makes no call after the grace period", async () => {
   await expect.poll(() => jobs.notes("over-lead", "insisting")).toEqual([CANCELLED.code]);
   expect(server.calls("late/over")).toEqual([]);
 });
+
+test.for([
+  ["throws", {}],
+  ["overruns", { cancelGraceMs: 100 }],
+] as const)(
+  "the code that is left of a compensation that %s has no effects",
+  async ([name, spec]) => {
+    await jobs.deploy(name, spec);
+    expect(await jobs.cancelled(`leave ${name} ${name}`, name)).toMatchObject(CANCELLED);
+    await expect.poll(() => jobs.notes(`${name}-lead`, name)).toHaveLength(7);
+    expect(new Set(await jobs.notes(`${name}-lead`, name))).toEqual(new Set(["refused"]));
+    expect([server.calls(`late/${name}`), await jobs.notes(name, name)]).toEqual([[], []]);
+    const { waits } = await node.client.actors.getActor({
+      address: `default/${name}/${name}-lead`,
+    });
+    expect(waits).toEqual([]);
+  },
+);

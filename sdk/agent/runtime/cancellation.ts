@@ -75,10 +75,13 @@ export function shieldCallback(callback: unknown): unknown {
 }
 
 /** Returns the error for a new wait of the handler, if it is refused. */
-export function refusalFor({ cancellation, outcome }: Handler): Error | undefined {
-  // The node has ended the handler, so its time for compensation is over.
+export function refusalFor(
+  { cancellation, outcome }: Handler,
+  isInShield = isShielded(),
+): Error | undefined {
+  // The compensation has failed, or the node has ended it.
   const isCutOff = outcome.kind === "ended" && outcome.hasFailed;
-  return isShielded() && !isCutOff ? undefined : cancellation?.error;
+  return isInShield && !isCutOff ? undefined : cancellation?.error;
 }
 
 /**

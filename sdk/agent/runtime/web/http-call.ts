@@ -12,7 +12,7 @@ import {
   REST_HEADER,
 } from "../../../../src/actors/message/http-parts.ts";
 import { AskError, Cancellation } from "../ask-error.ts";
-import { isShielded, onCancel } from "../cancellation.ts";
+import { isShielded, onCancel, refusalFor } from "../cancellation.ts";
 import { draftOf } from "../draft.ts";
 import {
   ask,
@@ -181,7 +181,8 @@ export class Call {
 
   /** Sends a message to the node, as an ask of `handler`. Resolves with the answer. */
   async send(content: string | Uint8Array, handler = this.handler): Promise<HttpMessage> {
-    if (!this.isShielded && handler.cancellation !== undefined) throw handler.cancellation.error;
+    const refusal = refusalFor(handler, this.isShielded);
+    if (refusal !== undefined) throw refusal;
     try {
       // The node limits the time. A longer limit here lets a request wait while no node runs.
       const { reply } = ask(
