@@ -8,6 +8,7 @@
  */
 import { invariant } from "../../../base/assert.ts";
 import { supports } from "../../../base/cluster-version.ts";
+import type { ErrorCode } from "../../../base/errors.ts";
 import { CANCELLED } from "../../message/cancellation.ts";
 import {
   EFFECT_AT_KIND,
@@ -88,9 +89,7 @@ export function failHandler(
   attempts: number,
   atMs: number,
 ): BrokenPromise | undefined {
-  // Otherwise the sender or an operator might retry the work.
-  const code =
-    handler.isCancelled && /^AGENT_(FAILED|REFUSED)$/.test(cause) ? "MESSAGE_CANCELLED" : cause;
+  const code = handler.isCancelled ? codeAfterCancellation(cause as ErrorCode) : cause;
   const envelope = letterOf(state, actor, handler, code);
   close(state, actor, handler);
   for (const ask of actor.asks.values()) {
@@ -111,6 +110,11 @@ export function failHandler(
   handler.replied = true;
   state.completeClient(root, { kind: "failure", code, reason });
   return { handler, code, reason };
+}
+
+/** Returns the code for the failure of a cancelled handler. With the code of an exception, the sender or an operator might retry the work. */
+function codeAfterCancellation(cause: ErrorCode): ErrorCode {
+  return cause === "AGENT_FAILED" || cause === "AGENT_REFUSED" ? "MESSAGE_CANCELLED" : cause;
 }
 
 /** Whether a tick has failed only because a quota or mailbox is full. Such a tick must not be skipped, because the next one may be a month away. */
