@@ -71,6 +71,24 @@ export async function onMessage({ text, headers }, ctx) {
       throw argument === "terminal" ? new TerminalError("botched") : new Error("botched", { cause });
     }
   }
+  if (verb === "wrap") {
+    const work = () => call(url("hang"), 1);
+    if (argument === "earlier") {
+      try { JSON.parse("{"); } catch { await note("undone"); }
+      await work();
+    }
+    if (argument === "catch") try { await work(); } catch (error) { await note("undone"); throw error; }
+    if (argument === "finally") try { await work(); } finally { await note("undone"); }
+    if (argument === "callback") await work().finally(() => note("undone"));
+  }
+  if (verb === "spoil") {
+    const pay = async () => { await fetch(url("hang")); throw new Error("botched"); };
+    if (argument === "running") await ctx.shield(pay);
+    if (argument === "asking") await ctx.shield(() => ctx.ask(at(name), "spoil " + name + " receiver"));
+    if (argument === "receiver") await fetch(url("hang")).then(() => { throw new TerminalError("botched"); });
+    if (argument === "rethrown") try { await ctx.shield(pay); } catch (error) { await note("undone"); throw error; }
+    if (argument === "before") try { await ctx.shield(() => JSON.parse("botched")); } finally { await fetch(url("hang")); }
+  }
   if (verb === "leave") {
     const attempt = (code) => Promise.resolve().then(code).then(() => notes.push("done"), () => notes.push("refused"));
     const leave = async () => {

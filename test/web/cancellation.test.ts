@@ -42,6 +42,29 @@ test("the retries of a package make no call, also after the handler has ended", 
   ]);
 });
 
+test.each(["earlier", "catch", "finally", "callback"])(
+  "a package's own error for the cancellation leaves no dead letter (%s)",
+  async (where) => {
+    const name = `wrapped-${where}`;
+    expect(await jobs.cancelled(`wrap ${name} ${where}`)).toMatchObject(CANCELLED);
+    expect(await jobs.notes(name)).toEqual(["undone"]);
+    expect(await jobs.deadLetters()).not.toContain(`${CANCELLED.code} ${name}`);
+  },
+);
+
+test.each(["running", "asking", "rethrown", "before"])(
+  "shielded code that began before the cancellation and fails leaves a dead letter (%s)",
+  async (how) => {
+    const name = `spoilt-${how}`;
+    const result = jobs.start(`spoil ${name} ${how}`);
+    const call = await server.called(`hang/${name}`);
+    await jobs.cancel(name);
+    call.end();
+    expect(await result).toMatchObject(CANCELLED);
+    expect(await jobs.deadLetters()).toContain(`${CANCELLED.code} ${name}`);
+  },
+);
+
 test("the callbacks of a promise's catch and finally can compensate", async () => {
   await jobs.cancelled("callback called");
   expect(await jobs.notes("called")).toEqual(["caught", "one", "two"]);

@@ -10,12 +10,26 @@ export function isShielded(): boolean {
   return chain.owner !== undefined && "shielded" in chain.owner;
 }
 
+/** Called when code begins or goes on for this owner. */
+export function runFor(owner: Handler | Shield | undefined): void {
+  chain.owner = owner;
+  const cancellation = (owner as Partial<Shield> | undefined)?.shielded?.cancellation;
+  if (cancellation !== undefined) cancellation.hasCompensated = true;
+}
+
+/** Like `runFor`, for code that gets a rejection. */
+export function rejectFor(owner: Handler | Shield | undefined, error: unknown): void {
+  runFor(owner);
+  const cancellation = (owner as Partial<Handler> | undefined)?.cancellation;
+  if (cancellation !== undefined && !cancellation.hasCompensated) cancellation.stoppedBy = error;
+}
+
 /** Begins shielded code. Returns undefined at the top level of the program. */
 export function enterShield(): Shield | undefined {
   if (!isInTurn()) return undefined;
-  const shielded = chainHandler();
-  shielded.hasShieldedCode = true;
-  return (chain.owner = { shielded, outer: chain.owner });
+  const shield = { shielded: chainHandler(), outer: chain.owner };
+  runFor(shield);
+  return shield;
 }
 
 /** Called when shielded code ends or pauses, because its caller goes on then. Returns `value`. */
@@ -29,7 +43,7 @@ export function resumeShield(shield: Shield | undefined, value?: unknown): unkno
   if (shield === undefined || chain.owner === shield) return value;
   // Each step of a generator may have another caller.
   shield.outer = chain.owner;
-  chain.owner = shield;
+  runFor(shield);
   return value;
 }
 

@@ -62,11 +62,17 @@ export interface Handler {
   sending?: Promise<void> | undefined;
   atEnd?: Set<() => void> | undefined;
   /** Set when the handler's message is cancelled. */
-  cancellation?: { readonly error: Cancellation } | undefined;
-  /** Set when shielded code has begun for the handler. */
-  hasShieldedCode?: true;
+  cancellation?: Stopping | undefined;
   /** Functions that run when the message is cancelled. */
   onCancel?: Set<(error: Cancellation) => void> | undefined;
+}
+
+interface Stopping {
+  readonly error: Cancellation;
+  /** Set when shielded code has run, or its ask has failed, since the cancellation. */
+  hasCompensated?: true;
+  /** The last rejection that the handler's code got before that. It is `error`, or what a package has made of it. */
+  stoppedBy: unknown;
 }
 
 /** Stands for a handler in code whose waits its cancellation leaves alone (see cancellation.ts). */
@@ -202,11 +208,12 @@ function settle(handler: Handler, outcome: Outcome): void {
 }
 
 /**
- * Returns the outcome of a cancelled handler that has thrown. Another error than the cancellation may come from its compensation. But without
- * shielded code it has none, and packages turn a cancellation into errors of their own. The host answers its sender.
+ * Returns the outcome of a cancelled handler that has thrown. Packages turn a cancellation into errors of their own, so the handler
+ * fails only if its error may come from its compensation. The host answers its sender.
  */
 function stopped(handler: Handler, error: unknown): Outcome {
-  if (handler.hasShieldedCode && error !== handler.cancellation!.error)
+  const { hasCompensated, stoppedBy, error: cancellation } = handler.cancellation!;
+  if (hasCompensated && error !== cancellation && error !== stoppedBy)
     return { kind: "failed", error };
   if (!wrapsCode(error, CANCELLED_CODE)) log.error("a cancelled handler failed:", error);
   handler.replied = true;
@@ -345,17 +352,18 @@ export function answered(message: IncomingMessage): void {
   if ((message.flags & FLAG_FAILURE) === 0) waiting.resolve(message);
   else {
     const { errorCode = "AGENT_FAILED", text } = message;
-    const cancellation = errorCode === CANCELLED_CODE ? waiting.handler.cancellation : undefined;
-    waiting.reject(
-      cancellation?.error ?? new AskError(errorCode, text, message.header(FAILURE_HEADER)),
-    );
+    const { cancellation } = waiting.handler;
+    const error = errorCode === CANCELLED_CODE ? cancellation?.error : undefined;
+    // Only shielded asks outlast a cancellation.
+    if (cancellation !== undefined && error === undefined) cancellation.hasCompensated = true;
+    waiting.reject(error ?? new AskError(errorCode, text, message.header(FAILURE_HEADER)));
   }
 }
 
 /** Called when the message of the turn's handler is cancelled. The host fails the handler's asks. */
 function noticed(error: Cancellation): void {
   if (own.outcome.kind !== "pending") return;
-  own.cancellation = { error };
+  own.cancellation = { error, stoppedBy: error };
   for (const callback of own.onCancel ?? []) callback(error);
   own.onCancel = undefined;
 }

@@ -4,6 +4,7 @@
  *
  * `await` of the engine does not call `then`, so the node wraps its operands (src/compile/languages/awaits.ts).
  */
+import { rejectFor, runFor } from "./cancellation.ts";
 import { chain } from "./handlers.ts";
 
 export { chain };
@@ -22,29 +23,29 @@ const NativePromise = Promise;
 const attach = Reflect.get(Promise.prototype, "then") as Then;
 const RESOLVED = Promise.resolve();
 
-function owned(callback: unknown): unknown {
+function owned(callback: unknown, restore: typeof rejectFor): unknown {
   if (typeof callback !== "function") return callback;
   const { owner } = chain;
   return (value: unknown): unknown => {
-    chain.owner = owner;
+    restore(owner, value);
     return (callback as Callback)(value);
   };
 }
 
 const then: Then = function (done, failed) {
-  return attach.call(this, owned(done), owned(failed));
+  return attach.call(this, owned(done, runFor), owned(failed, rejectFor));
 };
 Reflect.defineProperty(Promise.prototype, "then", { value: then });
 
 /** Returns the promise that `await` would make of a value. Its first callback restores the owner, and the code continues next. */
 export function awaited(value: unknown): Promise<unknown> {
   const { owner } = chain;
-  const restore = (): void => void (chain.owner = owner);
+  const restore = (): void => runFor(owner);
   // The engine calls `then` of other kinds of promises in a job of its own. Some of them begin their work only there.
   const isNative = value instanceof NativePromise && value.constructor === NativePromise;
   if (!isNative && typeof value === "object") attach.call(RESOLVED, restore);
   const promise = NativePromise.resolve(value);
-  attach.call(promise, restore, restore);
+  attach.call(promise, restore, (error: unknown) => rejectFor(owner, error));
   return promise;
 }
 
