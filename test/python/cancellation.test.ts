@@ -27,6 +27,8 @@ test("each task of a handler is cancelled once, so that its cleanup finishes", a
 test.for([
   ["the entering of an `async with`, except in a finally block", "enter", ["left"]],
   ["the code after an except block whose ask has failed", "leak", []],
+  ["the code that only an except block leads to, after a failed ask", "after", []],
+  ["the code after an `async for`, after a failed ask", "loop", []],
 ] as const)("cancels %s", async ([, verb, notes]) => {
   expect(await jobs.cancelled(`${verb} ${verb}`)).toMatchObject(CANCELLED);
   await jobs.server.closed(`hang/${verb}`);

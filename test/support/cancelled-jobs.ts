@@ -216,7 +216,7 @@ async def handle(message, ctx):
         finally:
             ctx.send(at(name), "note - sent")
             raise (caxton.TerminalError if argument == "terminal" else ValueError)("botched")
-    if verb in ("shield", "saga", "release", "second", "last", "standard"):
+    if verb in ("shield", "saga", "release", "second", "last", "nested", "standard"):
         async def pay():
             await fetch("hang")
             await note("paid")
@@ -230,7 +230,7 @@ async def handle(message, ctx):
                 await ctx.sleep(0.001)
             finally:
                 await pay()
-        elif verb in ("second", "last"):
+        elif verb in ("second", "last", "nested"):
             async def insist():
                 for _ in range(2):
                     with contextlib.suppress(Exception):
@@ -244,6 +244,15 @@ async def handle(message, ctx):
             finally:
                 if verb == "last":
                     await insist()
+            try:
+                if verb == "nested":
+                    raise ValueError
+            except ValueError as error:
+                with contextlib.suppress(KeyError):
+                    try:
+                        await insist()
+                    except KeyError:
+                        pass
         else:
             try:
                 raise ValueError
@@ -267,6 +276,26 @@ async def handle(message, ctx):
             with contextlib.suppress(Exception):
                 await ctx.ask("default/absent/x", "")
         await fetch("hang")
+    if verb in ("after", "loop"):
+        async def insist():
+            with contextlib.suppress(Exception):
+                await ctx.ask("default/absent/x", "")
+            await fetch("hang")
+        async def after():
+            try:
+                return int("none")
+            except ValueError:
+                pass
+            await insist()
+        async def steps():
+            yield
+        async def loop():
+            with contextlib.suppress(ValueError):
+                int("0")
+            async for _ in steps():
+                pass
+            await insist()
+        await (after() if verb == "after" else loop())
     if verb == "abandon":
         asked = below(0, cancel=argument != "keep")
         await fetch("gate")
@@ -428,7 +457,7 @@ export function testCancellation(node: KitNode, jobs: Jobs): void {
   });
 
   const verbs = ["shield", "saga", "release", "second"];
-  if (jobs.language === "python") verbs.push("last", "standard");
+  if (jobs.language === "python") verbs.push("last", "nested", "standard");
   test.each(verbs)("%s: shielded code that is running finishes", async (verb) => {
     const result = jobs.start(`${verb} ${verb}`);
     const call = await server.called(`hang/${verb}`);

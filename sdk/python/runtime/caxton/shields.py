@@ -11,9 +11,10 @@ from typing import Any
 from .upgrade.own import OWN
 
 _PUSH_EXC_INFO = opcode.opmap["PUSH_EXC_INFO"]
-# A caller stands at one of these while an exception is thrown into the coroutine that it awaits.
-_PAUSES = {opcode.opmap[name] for name in ("YIELD_VALUE", "RESUME")}
-_CALLS = _PAUSES | {opcode.opmap[name] for name in ("CALL", "CALL_KW", "CALL_FUNCTION_EX", "SEND")}
+# The instructions by which an exception leaves the code that has begun with `_PUSH_EXC_INFO`.
+_END_HANDLING = bytes([opcode.opmap["COPY"], 3, opcode.opmap["POP_EXCEPT"]])
+# A caller stands at one of the last two while an exception is thrown into the coroutine that it awaits.
+_CALLS = {opcode.opmap[name] for name in ("CALL", "CALL_KW", "CALL_FUNCTION_EX", "SEND", "YIELD_VALUE", "RESUME")}
 # The instruction that begins the wait for `__aenter__`, and the bytes up to the end of that wait.
 _AWAIT_ENTER = bytes([opcode.opmap["GET_AWAITABLE"], 1])
 _AWAIT_BYTES = 14
@@ -61,23 +62,42 @@ def _is_cleaning_up() -> bool:
 def _cleanups_of(code: CodeType) -> frozenset[int]:
     """Returns the offsets of the calls that clean up although `sys.exception` may not say so.
 
-    The compiler puts the code for exceptions at the end, including a second copy of each `finally` block. So a call is in `finally` if a
-    later call there has the same position. The pauses in that code count too: a failure resumes a coroutine without its callers' exceptions.
+    A failure resumes a coroutine without its callers' exceptions, so each call that handles an exception counts. The compiler makes such a
+    copy of each `finally` block too. So a call is in `finally` if a call that handles an exception has the same position.
     """
     if code not in _cleanups:
         raw = code.co_code
-        first = 2 * raw[::2].find(_PUSH_EXC_INFO)
+        targets = _targets_of(code)
         calls = [
             # The waits for `__aenter__` and `__aexit__` have the same position.
             (at, (raw[at], position, _AWAIT_ENTER in raw[max(0, at - _AWAIT_BYTES) : at]))
             for at, position in zip(range(0, len(raw), 2), code.co_positions(), strict=False)
-            if first >= 0 and raw[at] in _CALLS
+            if targets and raw[at] in _CALLS
         ]
-        last = {place: at for at, place in calls if at > first}
-        _cleanups[code] = frozenset(
-            at for at, place in calls if at < last.get(place, 0) or (at > first and raw[at] in _PAUSES)
-        )
+        places = {place for at, place in calls if _handles_exception(raw, targets, at)}
+        _cleanups[code] = frozenset(at for at, place in calls if place in places)
     return _cleanups[code]
+
+
+def _targets_of(code: CodeType) -> dict[int, int]:
+    """Returns where the code goes on after an exception, by the offset of the instruction. See exception_handling.md of CPython."""
+    numbers, number = [], 0
+    for byte in code.co_exceptiontable:
+        number = number << 6 | byte & 63
+        if not byte & 64:
+            numbers.append(2 * number)
+            number = 0
+    entries = zip(numbers[::4], numbers[1::4], numbers[2::4], strict=True)
+    return {at: target for start, size, target in entries for at in range(start, start + size, 2)}
+
+
+def _handles_exception(raw: bytes, targets: dict[int, int], at: int) -> bool:
+    """Whether an exception that is raised here would, on its way out, end the handling of an earlier one."""
+    begun = 0
+    while begun >= 0 and at in targets:
+        at = targets[at]
+        begun += (raw[at] == _PUSH_EXC_INFO) - raw.startswith(_END_HANDLING, at)
+    return begun < 0
 
 
 _shield_future = asyncio.shield
