@@ -68,6 +68,7 @@ export async function onMessage({ text, headers }, ctx) {
   if (verb === "botch") {
     try { await fetch(url("hang")); } catch (cause) {
       ctx.send(at(name), "note - sent");
+      if (argument === "long") for (let i = 0; i < 1e6; i++);
       throw argument === "terminal" ? new TerminalError("botched") : new Error("botched", { cause });
     }
   }
@@ -215,6 +216,8 @@ async def handle(message, ctx):
             await fetch("hang")
         finally:
             ctx.send(at(name), "note - sent")
+            for _ in range(1_000_000 if argument == "long" else 0):
+                pass
             raise (caxton.TerminalError if argument == "terminal" else ValueError)("botched")
     if verb in ("shield", "saga", "release", "second", "last", "nested", "standard"):
         async def pay():
@@ -454,6 +457,20 @@ export function testCancellation(node: KitNode, jobs: Jobs): void {
     expect(await jobs.start("botch spoilt", "botching")).toMatchObject(failure);
     expect(await jobs.cancelled("botch refused terminal", "botching")).toMatchObject(failure);
     expect(await jobs.deadLetters("botching")).toContain("MESSAGE_CANCELLED refused");
+  });
+
+  test("a compensation that fails in a long turn is reported too, also in the history", async () => {
+    await jobs.deploy("slow");
+    const failure = { ...CANCELLED, message: expect.stringContaining("botched") as string };
+    expect(await jobs.cancelled("botch long long", "slow")).toMatchObject(failure);
+    await expect.poll(() => jobs.notes("long", "slow")).toEqual(["sent"]);
+    expect(await jobs.deadLetters("slow")).toEqual(["MESSAGE_CANCELLED long"]);
+    const errors: string[] = [];
+    const steps = node.client.history.streamActorHistory({ address: "default/slow/long-lead" });
+    for await (const { step } of steps) if (step?.code) errors.push(`${step.code}: ${step.reason}`);
+    expect(errors).toEqual([
+      expect.stringMatching(/^MESSAGE_CANCELLED: the compensation .* has failed: .*botched/s),
+    ]);
   });
 
   const verbs = ["shield", "saga", "release", "second"];

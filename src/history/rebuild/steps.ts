@@ -12,6 +12,7 @@ import {
   type Replacement,
   type ReplacementOrigin,
 } from "../../actors/partition/index.ts";
+import { handlerFailure } from "./handler-failure.ts";
 
 interface Handling {
   readonly message: Buffer;
@@ -27,6 +28,8 @@ export type LoggedStep =
       readonly fields: TurnFields;
       /** The effects as logged. Long HTTP requests are truncated. */
       readonly effects: Buffer;
+      /** The failure of a handler that the turn has ended. */
+      readonly handlerFailure: ReturnType<typeof handlerFailure>;
     })
   /** A failed turn changes nothing, and has no number of its own. */
   | (Handling & {
@@ -79,9 +82,14 @@ export class StepRecovery extends PartitionRecovery {
       seq: fields.consumedSeq,
       messagePosition: fields.messagePosition,
     });
+    if (handling !== undefined) {
+      const effects = frame.subarray(from, to);
+      // Comes first, because applying the turn removes the handlers that it ends.
+      const { handlers } = this.#actor()!;
+      const failure = handlerFailure(effects, (seq) => handlers.get(seq)?.isCancelled === true);
+      this.step = { kind: "turn", ...handling, fields, effects, handlerFailure: failure };
+    }
     super.turn(fields, frame, from, to);
-    if (handling === undefined) return;
-    this.step = { kind: "turn", ...handling, fields, effects: frame.subarray(from, to) };
   }
 
   override turnFailed(failure: FailureFields): void {

@@ -42,7 +42,7 @@ import {
   sentMessageAt,
   servedByNode,
 } from "../../actors/message/index.ts";
-import { handlerFailure } from "../views/logged-effects.ts";
+import { handlerFailure } from "../rebuild/handler-failure.ts";
 
 const EVENT_TOKEN = /(?<=\/|%2F)\d+-[\w-]{22}(?![\w-])/g;
 const CALL_NUMBER = new RegExp(`(?<=^DELETE ${CALL_URL}/)\\d+`);

@@ -5,11 +5,8 @@ import {
   EFFECT_ASK,
   EFFECT_AT_KIND,
   EFFECT_AT_NUMBER,
-  EFFECT_AT_SHORT,
   EFFECT_DESTROY,
   EFFECT_EMIT,
-  EFFECT_HANDLER_END,
-  EFFECT_HANDLER_HEADER_BYTES,
   EFFECT_REPLY,
   EFFECT_SEND,
   EFFECT_SHORT_REQUEST,
@@ -18,10 +15,7 @@ import {
   EFFECT_TIMER_AT_ID,
   EFFECT_TIMER_CANCEL,
   EFFECT_TIMER_SET,
-  effectOffsets,
   envelopeParts,
-  HANDLER_DONE,
-  HANDLER_REFUSED,
   keyedEffect,
   sentMessageAt,
 } from "../../actors/message/index.ts";
@@ -62,18 +56,4 @@ export function tracedEffect(bytes: Buffer, at: number): TracedEffect | undefine
   }
   const { key, value } = keyedEffect(bytes, at);
   return { kind, name: key, bytes: value.length };
-}
-
-/** Returns the failure of the first handler that a turn has ended with an exception. */
-export function handlerFailure(effects: Buffer): { code: string; reason: string } | undefined {
-  for (const at of effectOffsets(effects)) {
-    if (effects[at + EFFECT_AT_KIND] !== EFFECT_HANDLER_END) continue;
-    const how = effects.readUInt16LE(at + EFFECT_AT_SHORT);
-    if (how === HANDLER_DONE) continue;
-    const from = at + EFFECT_HANDLER_HEADER_BYTES;
-    const to = from + effects.readUInt32LE(at + EFFECT_AT_NUMBER);
-    const code = how === HANDLER_REFUSED ? "AGENT_REFUSED" : "AGENT_FAILED";
-    return { code, reason: effects.toString("utf8", from, to) };
-  }
-  return undefined;
 }

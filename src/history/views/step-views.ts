@@ -6,7 +6,7 @@ import {
   type StepView,
   type TraceFailure,
 } from "../../actors/contract/index.ts";
-import { handlerFailure, tracedEffect } from "./logged-effects.ts";
+import { tracedEffect } from "./logged-effects.ts";
 import {
   AT_CORRELATION,
   decodeMessage,
@@ -106,8 +106,7 @@ export class StepViews {
         const input = this.#input(step);
         if (isAnswer(step.message)) this.#calls.answered(Number(numberOf(step.message)));
         const bytes = rerun?.effects ?? step.effects;
-        const ended = handlerFailure(bytes);
-        const failure = ended && { ...ended, attempts: 1 };
+        const failure = step.handlerFailure && { ...step.handlerFailure, attempts: 1 };
         // Maps the stack trace only after a replay, because source maps are loaded only for code that has run.
         if (failure && rerun)
           failure.reason = this.#past.executor.mapTrace(actor!.revision, failure.reason);
@@ -190,7 +189,7 @@ export class StepViews {
 }
 
 export function hasFailed(step: LoggedStep): boolean {
-  if (step.kind === "turn") return handlerFailure(step.effects) !== undefined;
+  if (step.kind === "turn") return step.handlerFailure !== undefined;
   return step.kind === "control" ? controlFailure(step.control) !== undefined : "failure" in step;
 }
 
