@@ -361,6 +361,15 @@ describe("on one node", () => {
     );
   });
 
+  test("an agent's description says which routes are cancellable", async () => {
+    const answer = await fetch(`http://127.0.0.1:${node.restPort}/api/v1/agents/default/feed`);
+    const routes = (await answer.text()).split('"path":"/{key}/');
+    const paths = routes
+      .filter((one) => one.includes('"cancellable":true'))
+      .map((one) => one.split('"')[0]);
+    expect(paths).toEqual(["only", "events", "chat", "text", "{action}"]);
+  });
+
   test("refusals of routes give advice about routes, and a chat of the AI SDK gets an error that it can read", async () => {
     expect(await (await open(node, "no/such/path")).until()).toContain("spec.http");
     const chat = await open(node, "chat/brief?chat");

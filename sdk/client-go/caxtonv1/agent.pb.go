@@ -1408,7 +1408,9 @@ type HttpRoute struct {
 	StreamMs       int64    `protobuf:"varint,13,opt,name=stream_ms,json=streamMs,proto3" json:"stream_ms,omitempty"`
 	EndsWithCaller bool     `protobuf:"varint,14,opt,name=ends_with_caller,json=endsWithCaller,proto3" json:"ends_with_caller,omitempty"`
 	// Set if the route takes WebSockets.
-	Sockets       *SocketLimits `protobuf:"bytes,15,opt,name=sockets,proto3" json:"sockets,omitempty"`
+	Sockets *SocketLimits `protobuf:"bytes,15,opt,name=sockets,proto3" json:"sockets,omitempty"`
+	// Whether callers may cancel their own requests.
+	Cancellable   bool `protobuf:"varint,16,opt,name=cancellable,proto3" json:"cancellable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1546,6 +1548,13 @@ func (x *HttpRoute) GetSockets() *SocketLimits {
 		return x.Sockets
 	}
 	return nil
+}
+
+func (x *HttpRoute) GetCancellable() bool {
+	if x != nil {
+		return x.Cancellable
+	}
+	return false
 }
 
 type SocketLimits struct {
@@ -1719,7 +1728,9 @@ type Tool struct {
 	// Key of the actor that is asked. {name} stands for an argument.
 	Key string `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`
 	// Content of the message, as JSON. Empty if it is the arguments.
-	Content       string `protobuf:"bytes,5,opt,name=content,proto3" json:"content,omitempty"`
+	Content string `protobuf:"bytes,5,opt,name=content,proto3" json:"content,omitempty"`
+	// Whether callers may cancel their own calls.
+	Cancellable   bool `protobuf:"varint,6,opt,name=cancellable,proto3" json:"cancellable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1787,6 +1798,13 @@ func (x *Tool) GetContent() string {
 		return x.Content
 	}
 	return ""
+}
+
+func (x *Tool) GetCancellable() bool {
+	if x != nil {
+		return x.Cancellable
+	}
+	return false
 }
 
 type Backoff struct {
@@ -3082,7 +3100,7 @@ const file_caxton_v1_agent_proto_rawDesc = "" +
 	"\n" +
 	"FlagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\"\xd5\x03\n" +
+	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\"\xf7\x03\n" +
 	"\tHttpRoute\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x10\n" +
@@ -3100,7 +3118,8 @@ const file_caxton_v1_agent_proto_rawDesc = "" +
 	"\aorigins\x18\f \x03(\tR\aorigins\x12\x1b\n" +
 	"\tstream_ms\x18\r \x01(\x03R\bstreamMs\x12(\n" +
 	"\x10ends_with_caller\x18\x0e \x01(\bR\x0eendsWithCaller\x121\n" +
-	"\asockets\x18\x0f \x01(\v2\x17.caxton.v1.SocketLimitsR\asockets\"\x97\x01\n" +
+	"\asockets\x18\x0f \x01(\v2\x17.caxton.v1.SocketLimitsR\asockets\x12 \n" +
+	"\vcancellable\x18\x10 \x01(\bR\vcancellable\"\x97\x01\n" +
 	"\fSocketLimits\x12\x10\n" +
 	"\x03max\x18\x01 \x01(\rR\x03max\x12.\n" +
 	"\x13messages_per_second\x18\x02 \x01(\rR\x11messagesPerSecond\x12(\n" +
@@ -3121,13 +3140,14 @@ const file_caxton_v1_agent_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x17\n" +
 	"\x15_calls_per_minute_maxB\x1e\n" +
-	"\x1c_model_tokens_per_minute_max\"~\n" +
+	"\x1c_model_tokens_per_minute_max\"\xa0\x01\n" +
 	"\x04Tool\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x12\x14\n" +
 	"\x05input\x18\x03 \x01(\tR\x05input\x12\x10\n" +
 	"\x03key\x18\x04 \x01(\tR\x03key\x12\x18\n" +
-	"\acontent\x18\x05 \x01(\tR\acontent\"W\n" +
+	"\acontent\x18\x05 \x01(\tR\acontent\x12 \n" +
+	"\vcancellable\x18\x06 \x01(\bR\vcancellable\"W\n" +
 	"\aBackoff\x12\x1d\n" +
 	"\n" +
 	"initial_ms\x18\x01 \x01(\x03R\tinitialMs\x12\x15\n" +

@@ -107,6 +107,7 @@ function encodeManifest(manifest: AgentManifest): Manifest {
     schedules: manifest.schedules.map(({ name }) => name),
     tools: (manifest.tools ?? []).map(({ input, content, ...tool }) => ({
       ...tool,
+      cancellable: tool.cancellable === true,
       input: JSON.stringify(input),
       content: content === undefined ? "" : JSON.stringify(content),
     })),
@@ -117,6 +118,7 @@ function encodeManifest(manifest: AgentManifest): Manifest {
       origins: [...(route.origins ?? [])],
       streamMs: streamMsOf(route),
       endsWithCaller: route.endsWithCaller === true,
+      cancellable: route.cancellable === true,
       sockets: route.websocket === true ? (route.sockets ?? SOCKET_LIMITS) : undefined,
       signatureScheme: signature?.scheme ?? "",
       idHeader: route.idHeader ?? "",

@@ -535,7 +535,11 @@ export interface HttpRoute {
   streamMs: number;
   endsWithCaller: boolean;
   /** Set if the route takes WebSockets. */
-  sockets: SocketLimits | undefined;
+  sockets:
+    | SocketLimits
+    | undefined;
+  /** Whether callers may cancel their own requests. */
+  cancellable: boolean;
 }
 
 export interface SocketLimits {
@@ -571,6 +575,8 @@ export interface Tool {
   key: string;
   /** Content of the message, as JSON. Empty if it is the arguments. */
   content: string;
+  /** Whether callers may cancel their own calls. */
+  cancellable: boolean;
 }
 
 export interface Backoff {
@@ -2746,6 +2752,7 @@ function createBaseHttpRoute(): HttpRoute {
     streamMs: 0,
     endsWithCaller: false,
     sockets: undefined,
+    cancellable: false,
   };
 }
 
@@ -2795,6 +2802,9 @@ export const HttpRoute: MessageFns<HttpRoute> = {
     }
     if (message.sockets !== undefined) {
       SocketLimits.encode(message.sockets, writer.uint32(122).fork()).join();
+    }
+    if (message.cancellable !== false) {
+      writer.uint32(128).bool(message.cancellable);
     }
     return writer;
   },
@@ -2932,6 +2942,14 @@ export const HttpRoute: MessageFns<HttpRoute> = {
             message.sockets = SocketLimits.decode(reader, reader.uint32());
             continue;
           }
+          case 16: {
+            if (tag !== 128) {
+              break;
+            }
+
+            message.cancellable = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2966,6 +2984,7 @@ export const HttpRoute: MessageFns<HttpRoute> = {
     message.sockets = (object.sockets !== undefined && object.sockets !== null)
       ? SocketLimits.fromPartial(object.sockets)
       : undefined;
+    message.cancellable = object.cancellable ?? false;
     return message;
   },
 };
@@ -3275,7 +3294,7 @@ export const EgressRule_HeadersEntry: MessageFns<EgressRule_HeadersEntry> = {
 };
 
 function createBaseTool(): Tool {
-  return { name: "", description: "", input: "", key: "", content: "" };
+  return { name: "", description: "", input: "", key: "", content: "", cancellable: false };
 }
 
 export const Tool: MessageFns<Tool> = {
@@ -3294,6 +3313,9 @@ export const Tool: MessageFns<Tool> = {
     }
     if (message.content !== "") {
       writer.uint32(42).string(message.content);
+    }
+    if (message.cancellable !== false) {
+      writer.uint32(48).bool(message.cancellable);
     }
     return writer;
   },
@@ -3351,6 +3373,14 @@ export const Tool: MessageFns<Tool> = {
             message.content = reader.string();
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.cancellable = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3373,6 +3403,7 @@ export const Tool: MessageFns<Tool> = {
     message.input = object.input ?? "";
     message.key = object.key ?? "";
     message.content = object.content ?? "";
+    message.cancellable = object.cancellable ?? false;
     return message;
   },
 };

@@ -309,7 +309,7 @@ class Manifest(_message.Message):
     def __init__(self, description: _Optional[str] = ..., durability: _Optional[str] = ..., reentrant: bool = ..., limits: _Optional[_Mapping[str, float]] = ..., attempts_max: _Optional[int] = ..., backoff: _Optional[_Union[Backoff, _Mapping]] = ..., supervision: _Optional[_Union[Supervision, _Mapping]] = ..., config: _Optional[_Mapping[str, str]] = ..., flags: _Optional[_Mapping[str, bool]] = ..., subscribe: _Optional[_Iterable[str]] = ..., publish: _Optional[_Iterable[str]] = ..., egress: _Optional[_Iterable[_Union[EgressRule, _Mapping]]] = ..., schedules: _Optional[_Iterable[str]] = ..., http: _Optional[_Iterable[_Union[HttpRoute, _Mapping]]] = ..., tools: _Optional[_Iterable[_Union[Tool, _Mapping]]] = ...) -> None: ...
 
 class HttpRoute(_message.Message):
-    __slots__ = ("method", "path", "key", "public", "signature_scheme", "id_header", "body_bytes_max", "timeout_ms", "requests_max", "users", "issuers", "origins", "stream_ms", "ends_with_caller", "sockets")
+    __slots__ = ("method", "path", "key", "public", "signature_scheme", "id_header", "body_bytes_max", "timeout_ms", "requests_max", "users", "issuers", "origins", "stream_ms", "ends_with_caller", "sockets", "cancellable")
     METHOD_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
@@ -325,6 +325,7 @@ class HttpRoute(_message.Message):
     STREAM_MS_FIELD_NUMBER: _ClassVar[int]
     ENDS_WITH_CALLER_FIELD_NUMBER: _ClassVar[int]
     SOCKETS_FIELD_NUMBER: _ClassVar[int]
+    CANCELLABLE_FIELD_NUMBER: _ClassVar[int]
     method: str
     path: str
     key: str
@@ -340,7 +341,8 @@ class HttpRoute(_message.Message):
     stream_ms: int
     ends_with_caller: bool
     sockets: SocketLimits
-    def __init__(self, method: _Optional[str] = ..., path: _Optional[str] = ..., key: _Optional[str] = ..., public: bool = ..., signature_scheme: _Optional[str] = ..., id_header: _Optional[str] = ..., body_bytes_max: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., requests_max: _Optional[int] = ..., users: bool = ..., issuers: _Optional[_Iterable[str]] = ..., origins: _Optional[_Iterable[str]] = ..., stream_ms: _Optional[int] = ..., ends_with_caller: bool = ..., sockets: _Optional[_Union[SocketLimits, _Mapping]] = ...) -> None: ...
+    cancellable: bool
+    def __init__(self, method: _Optional[str] = ..., path: _Optional[str] = ..., key: _Optional[str] = ..., public: bool = ..., signature_scheme: _Optional[str] = ..., id_header: _Optional[str] = ..., body_bytes_max: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., requests_max: _Optional[int] = ..., users: bool = ..., issuers: _Optional[_Iterable[str]] = ..., origins: _Optional[_Iterable[str]] = ..., stream_ms: _Optional[int] = ..., ends_with_caller: bool = ..., sockets: _Optional[_Union[SocketLimits, _Mapping]] = ..., cancellable: bool = ...) -> None: ...
 
 class SocketLimits(_message.Message):
     __slots__ = ("max", "messages_per_second", "unread_bytes_max", "resume_ms")
@@ -380,18 +382,20 @@ class EgressRule(_message.Message):
     def __init__(self, host: _Optional[str] = ..., methods: _Optional[_Iterable[str]] = ..., paths: _Optional[_Iterable[str]] = ..., headers: _Optional[_Mapping[str, str]] = ..., idempotent: bool = ..., calls_per_minute_max: _Optional[int] = ..., model_tokens_per_minute_max: _Optional[int] = ...) -> None: ...
 
 class Tool(_message.Message):
-    __slots__ = ("name", "description", "input", "key", "content")
+    __slots__ = ("name", "description", "input", "key", "content", "cancellable")
     NAME_FIELD_NUMBER: _ClassVar[int]
     DESCRIPTION_FIELD_NUMBER: _ClassVar[int]
     INPUT_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     CONTENT_FIELD_NUMBER: _ClassVar[int]
+    CANCELLABLE_FIELD_NUMBER: _ClassVar[int]
     name: str
     description: str
     input: str
     key: str
     content: str
-    def __init__(self, name: _Optional[str] = ..., description: _Optional[str] = ..., input: _Optional[str] = ..., key: _Optional[str] = ..., content: _Optional[str] = ...) -> None: ...
+    cancellable: bool
+    def __init__(self, name: _Optional[str] = ..., description: _Optional[str] = ..., input: _Optional[str] = ..., key: _Optional[str] = ..., content: _Optional[str] = ..., cancellable: bool = ...) -> None: ...
 
 class Backoff(_message.Message):
     __slots__ = ("initial_ms", "max_ms", "factor")
