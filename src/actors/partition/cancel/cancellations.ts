@@ -16,10 +16,12 @@ import { encodeControl } from "../control.ts";
 import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
 import { idSpaceRefusal, type Refusal } from "../intake/admission.ts";
 import type { PartitionProcessor } from "../processor.ts";
+import { readPage } from "../sleep/mail-pages.ts";
 import type { Actor } from "../state/actor.ts";
 import type { OwedRequest } from "../state/ask-cancellation.ts";
 import type { ClientEntry } from "../state/client-ids.ts";
 import { clientMessageOf } from "../state/client-message.ts";
+import type { MailPage } from "../state/message-queue.ts";
 import type { PendingMessage } from "../state/pending-message.ts";
 import { carryOut, CONTROL_OVERHEAD_BYTES } from "../write-control.ts";
 import { type CancelControl, isCancelledAhead } from "./apply-cancel.ts";
@@ -46,6 +48,10 @@ interface Search {
   readonly targetsMax: number;
   /** Whether the message may be a send, which can be in a page of the mailbox. */
   readonly mayBeInPage: boolean;
+  /** The pages have no match up to this `seq`. */
+  scannedSeq?: number;
+  /** `seq` of a match in a page. Only a message in memory can be removed, and pages are loaded in their order. */
+  matchingSeq?: number;
   /** Called while the open frame has ENTRY_BYTES of space. Gets an error if the actor or its mail can't be read. */
   found(targets: Target[] | Error): void;
 }
@@ -168,22 +174,47 @@ export class Cancellations {
   #search(search: Search): void {
     const host = this.#host;
     const { state, frames, waker } = host;
-    const { address, matches, targetsMax, mayBeInPage } = search;
+    const { address, matches, targetsMax, mayBeInPage, scannedSeq = 0, matchingSeq = 0 } = search;
     const look = (): void => {
       const actor = state.actorByAddress(address);
       const targets =
         waker.damageOf(address) ?? targetsIn(actor, matches).take(targetsMax).toArray();
-      if (targets instanceof Error || !needsPage(actor, targets, mayBeInPage)) {
-        search.found(targets);
-        return;
+      if (targets instanceof Error || actor === undefined) search.found(targets);
+      else if (needsPage(actor, targets, matchingSeq))
+        waker.pages.load(actor, (damage) => this.#goOn(search, damage));
+      else {
+        const isMissing = mayBeInPage && targets.length === 0;
+        const page = isMissing && actor.inbox.pages.find(({ lastSeq }) => lastSeq > scannedSeq);
+        if (page) this.#scan(search, page);
+        else search.found(targets);
       }
-      waker.pages.load(actor!, (damage) => {
-        if (damage === undefined) this.#search(search);
-        else frames.whenSpace(ENTRY_BYTES, () => search.found(damage));
-      });
     };
     host.enable("cancellation");
     frames.whenSpace(ENTRY_BYTES, look, () => waker.knows(address));
+  }
+
+  /** Reads a page without keeping it, so that the search for an unknown id does not load the whole mailbox. */
+  #scan(search: Search, page: MailPage): void {
+    const { state, waker, ports } = this.#host;
+    waker.readings.run(readPage(state.images, page), (result) => {
+      let damage: Error | undefined;
+      if (!(result instanceof Error)) {
+        const match = result.find(({ bytes, offset }) => search.matches(bytes, offset));
+        if (match === undefined) search.scannedSeq = page.lastSeq;
+        else search.matchingSeq = match.seq;
+      } else if (state.actorByAddress(search.address)?.inbox.pages.includes(page) === true) {
+        // The pack of a page that was loaded or copied during the read may be deleted, which is no damage.
+        damage = result;
+        ports.damaged(search.address, result);
+      }
+      this.#jobs.push(() => this.#goOn(search, damage));
+      ports.schedule();
+    });
+  }
+
+  #goOn(search: Search, damage: Error | undefined): void {
+    if (damage === undefined) this.#search(search);
+    else this.#host.frames.whenSpace(ENTRY_BYTES, () => search.found(damage));
   }
 
   #write(fields: Omit<CancelControl, "kind">): void {
@@ -220,9 +251,9 @@ export class Cancellations {
   }
 }
 
-/** Whether the mailbox's next page must be loaded first: to find the message, or to leave two messages in the front, of which one may be running. */
-function needsPage(actor: Actor | undefined, targets: Target[], mayBeInPage: boolean): boolean {
-  if (actor === undefined || actor.inbox.pages.length === 0) return false;
-  if (targets.length === 0) return mayBeInPage;
-  return actor.inbox.first?.next?.next === undefined && targets.some(({ message }) => message);
+/** Whether the mailbox's next page must be loaded first: to reach the message, or to leave two messages in the front, of which one may be running. */
+function needsPage({ inbox }: Actor, targets: Target[], matchingSeq: number): boolean {
+  if (inbox.pages.length === 0) return false;
+  if (targets.length === 0) return inbox.pages[0]!.firstSeq <= matchingSeq;
+  return inbox.first?.next?.next === undefined && targets.some(({ message }) => message);
 }

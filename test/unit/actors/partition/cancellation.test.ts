@@ -55,6 +55,36 @@ test.for([
   expect(driver.state.counters.pending).toBe(0);
 });
 
+test("the search for an unknown id leaves the pages out of memory", () => {
+  const driver = withBacklog();
+  const { inbox } = driver.state.actorByAddress(ANNA)!;
+  const { pages } = inbox;
+  expect(cancel(driver, "unknown")).toBe("not-found");
+  const anySender = { kind: "cancel", partition: 0, receiver: ANNA, id: "other" } as const;
+  expect(driver.query(anySender)).toBe("not-found");
+  expect(inbox.pages).toEqual(pages);
+  expectSameAsLog(driver);
+});
+
+test("finds a message in a page after its id has expired, and loads no later page", () => {
+  const driver = withBacklog();
+  const { inbox } = driver.state.actorByAddress(ANNA)!;
+  const last = inbox.pages.at(-1);
+  pass(driver, DAY_MS - 1);
+  expect(cancel(driver, "n1000")).toBe("removed");
+  expect(inbox.pages.at(-1)).toBe(last);
+});
+
+test("two searches find their messages while the pages are loaded and stored again", () => {
+  const driver = withBacklog();
+  const answers = ["n1500", "n900"].map((id) =>
+    driver.startQuery({ kind: "cancel", partition: 0, receiver: ANNA, id }, () => driver.step()),
+  );
+  checkpointNow(driver);
+  expect(answers.map((answer) => answer())).toEqual(["removed", "removed"]);
+  expectSameAsLog(driver);
+});
+
 test("a message in a page that can't be read is not reported as finished", () => {
   const driver = withBacklog();
   damage(driver, (blob) => blob.includes("<1000>"));
