@@ -96,7 +96,8 @@ export class QueueServer implements TaskServer {
     this.#offer = ServeTasksRequest.create({ ...offer, leaseMs: leaseMs || LEASE_DEFAULT_MS });
     this.#channel = channel;
     this.#handler = handler;
-    this.#warn = options.onWarning ?? ((text) => console.warn(`caxton: ${queue}: ${text}`));
+    this.#warn =
+      options.onWarning ?? ((text) => process.stderr.write(`caxton: ${queue}: ${text}\n`));
     const admitted = new Promise<void>((resolve) => (this.#admitted = resolve));
     this.closed = this.#serve();
     this.#whenAdmitted = admitted;
