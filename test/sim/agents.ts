@@ -30,7 +30,7 @@ const SCHEDULE_FRAME_BYTES = 24_576;
 
 export function addressOf(agent: string, key: number): string {
   // Makes some keys long, so that answers to their actors need more space.
-  return `${agent}/k${key}${key % 5 === 4 ? "~4C".repeat(200) : ""}`;
+  return `${agent}/k${key}${key % 5 === 4 ? "~20".repeat(200) : ""}`;
 }
 
 /** Returns keys whose actors are in the same partition. */

@@ -3,6 +3,7 @@ import type { SeededRandom } from "../../src/base/random.ts";
 import type { Coverage } from "./coverage.ts";
 import { promise } from "./failure.ts";
 import type { Operator } from "./operator.ts";
+import type { Programs } from "./programs.ts";
 import type { Reverter } from "./reverter.ts";
 import type { SendStream } from "./send-stream.ts";
 import type { SimCluster } from "./sim-cluster.ts";
@@ -28,6 +29,7 @@ export interface ChaosPorts {
   readonly cluster: SimCluster;
   readonly operator: Operator;
   readonly reverter: Reverter;
+  readonly programs: Programs;
   /** Called when the servers have lost acknowledged frames. */
   tailLost(): void;
 }
@@ -52,6 +54,7 @@ export class Chaos {
     if (swarm.hasNamespaces) this.every(swarm.loadMs / 10, () => operator.declare());
     if (swarm.hasReverts) this.every(swarm.loadMs / 60, () => reverter.step());
     if (swarm.hasCancels) this.every(swarm.loadMs / 100, () => operator.cancel());
+    if (swarm.hasTasks) this.every(swarm.loadMs / 10, () => this.ports.programs.disturb());
   }
 
   private every(ms: number, step: () => void): void {

@@ -225,6 +225,11 @@ export class Checks {
     }
   }
 
+  /** Whether the durable log has an open ask with this number. */
+  hasAsk(partition: number, ask: number): boolean {
+    return this.shadows[partition]!.state.asks.has(ask);
+  }
+
   /** Checks that cancelled handlers have ended, and that a message whose cancellation was `removed` was never handled. */
   checkCancelled({ withdrawn: reported, retried }: Operator): void {
     const { ledger, ports } = this;

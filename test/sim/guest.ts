@@ -118,7 +118,7 @@ export class Guest {
     this.write(DRAFT_HEADER_BYTES, receiver);
     let end = DRAFT_HEADER_BYTES + receiver.length;
     if (header !== undefined) {
-      const length = this.write(end + 4, `${header}\0`);
+      const length = this.write(end + 4, header.includes("\0") ? header : `${header}\0`);
       bytes.writeUInt32LE(TAG_HEADER | (length << 16), end);
       bytes.writeUInt32LE(4 + length, 8);
       end += 4 + length;

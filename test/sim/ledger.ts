@@ -564,6 +564,10 @@ export class Ledger {
         if (control.code === CANCELLED.code) coverage.hit("cancelled handler ended by the node");
         else coverage.hit("handlers ended by their actor");
         return;
+      case "task-release":
+      case "task-progress":
+        coverage.hit(control.kind === "task-release" ? "task released" : "progress logged");
+        return;
       case "dead-letter-retry":
         this.retries++;
         coverage.hit("dead letter retried");

@@ -10,8 +10,10 @@ export type Op =
       readonly op: "ask";
       readonly to: string;
       readonly ms: number;
-      /** Name of a header without a value. */
+      /** Name of a header, which a zero byte and a value may follow. */
       readonly header?: string | undefined;
+      /** Whether the actor also asks once for the progress of this task. */
+      readonly watches?: boolean;
       readonly plan: Plan;
       readonly then: readonly Op[];
     }

@@ -17,7 +17,7 @@ const PLAIN: Partial<Swarm> = {
   ...{ partitions: 2, workers: 2, keys: 3, requests: 40, streamed: 0, badHandlers: 0 },
   ...{ loadMs: 2000, faultEveryMs: 100, appendMs: 5, releaseEveryMs: undefined },
   ...{ hasNamespaces: false, hasQuotas: false, hasReverts: false, hasDeletions: false },
-  ...{ hasEnds: false, hasCancels: false },
+  ...{ hasEnds: false, hasCancels: false, hasTasks: false },
   faults: new Set(),
 };
 const CLUSTER: Partial<Swarm> = { ...PLAIN, nodes: 3, standbys: 1, requests: 15, loadMs: 4000 };
@@ -159,6 +159,20 @@ export const SCENARIOS: readonly Scenario[] = [
       "handler cancelled",
       "cancellation followed an ask",
       "cancelled handler ended by the node",
+    ],
+  },
+  {
+    name: "kills during tasks",
+    swarm: { ...PLAIN, ...faults("kills"), ...MANY_CHECKPOINTS, hasTasks: true },
+    branches: [
+      "task started",
+      "task retried",
+      "task released",
+      "progress logged",
+      "queue at its limit",
+      "program killed with tasks",
+      "program reconnected with tasks",
+      "program told to stop a task",
     ],
   },
   {

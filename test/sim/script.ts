@@ -120,9 +120,14 @@ function runOp(memory: Memory, guest: Guest, handler: string, op: Op): void {
     case "send":
       guest.send(op.to, op.plan);
       return;
-    case "ask":
-      await_(memory, handler, `ask ${guest.ask(op.to, op.ms, op.plan, op.header)}`, op.then);
+    case "ask": {
+      const number = guest.ask(op.to, op.ms, op.plan, op.header);
+      await_(memory, handler, `ask ${number}`, op.then);
+      if (op.watches !== true) return;
+      const watcher = guest.ask(`caxton/progress/${number}-0`, 500, { ops: [] });
+      await_(memory, handler, `ask ${watcher}`, []);
       return;
+    }
     case "reply":
       if (!guest.hasReplied) guest.reply(op.bytes);
       return;

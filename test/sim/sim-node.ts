@@ -6,6 +6,8 @@ import { QuotaKeeper } from "../../src/control/quotas/quota-keeper.ts";
 import { PartitionContended } from "../../src/actors/log/restart-recovery.ts";
 import { LogAppender } from "../../src/actors/log/log-appender.ts";
 import { LogRetention } from "../../src/actors/log/log-retention.ts";
+import type { PartitionCalls } from "../../src/actors/pool/cluster-port.ts";
+import { QueueAdmin } from "../../src/control/tasks/queue-admin.ts";
 import { HttpRequests } from "../../src/actors/pool/calls/http-requests.ts";
 import type { PartitionCalls } from "../../src/actors/pool/cluster-port.ts";
 import { SingleNode } from "../../src/actors/pool/single-node.ts";
@@ -72,6 +74,7 @@ export class SimNode implements Writer {
   private single!: SingleNode;
   private readonly opening = { clean: false, created: false, tornBytesCut: 0 };
   private readonly httpRequests: HttpRequests;
+  private queueAdmin: QueueAdmin | undefined;
   private readonly revisions = new Map<number, AgentRevision>();
 
   constructor(id: string, ports: SimNodePorts) {
@@ -259,9 +262,23 @@ export class SimNode implements Writer {
     new QuotaKeeper({
       ...{ clock, scheduler, isDriver: () => pool.isReady(0) },
       partitions: Array.from({ length: this.ports.swarm.partitions }, (_, id) => id),
-      query: (query) =>
-        this.member?.forKernel.calls.query(query) ?? (this.query(query as Query) as Promise<never>),
+      query: this.routedQuery,
     }).start(new Tasks(this.log, { clock, scheduler }));
+  }
+
+  private readonly routedQuery: PartitionCalls["query"] = (query) =>
+    this.member?.forKernel.calls.query(query) ?? (this.query(query as Query) as Promise<never>);
+
+  get queues(): QueueAdmin {
+    const { clock, scheduler, pool } = this;
+    const { partitions: count } = this.ports.swarm;
+    const ids = Array.from({ length: count }, (_, id) => id);
+    return (this.queueAdmin ??= new QueueAdmin({
+      ...{ clock, scheduler, partitions: { count, ids, query: this.routedQuery } },
+      restoresAtS: undefined,
+      clusterVersion: () => pool.clusterVersion,
+      ownPartitions: () => pool.open,
+    }));
   }
 
   /** Ends the process. */

@@ -1,4 +1,5 @@
 /** Compares the live state of a partition with the state recovered from its log, in a canonical form. */
+import { crc32 } from "node:zlib";
 import { variantsNow } from "../../src/actors/partition/state/flags/actor-flags.ts";
 import type { Actor, HttpRequest } from "../../src/actors/partition/state/actor.ts";
 import type { ClientEntry } from "../../src/actors/partition/state/client-ids.ts";
@@ -45,6 +46,7 @@ export function dumpState(state: PartitionState): Record<string, unknown> {
           deadlineMs,
           [rest.receiver, rest.isShielded, rest.cancelsReceiver],
           request && [startOf(request), request.mayHaveLeft],
+          rest.task && { ...rest.task, envelope: crc32(rest.task.envelope) },
         ]),
     ),
     timers: sorted(

@@ -85,6 +85,8 @@ export interface Swarm {
   readonly hasLarge: boolean;
   /** Whether operators cancel messages, and asks are shielded or cancel their receivers. */
   readonly hasCancels: boolean;
+  /** Whether actors run tasks, which programs serve. */
+  readonly hasTasks: boolean;
   /** True if an operator reverts and forks actors. */
   readonly hasReverts: boolean;
   readonly appendMs: number;
@@ -151,6 +153,7 @@ export function drawSwarm(seed: number): Swarm {
     hasEnds: seed % 7 === 3,
     hasLarge,
     hasCancels: seed % 13 === 5,
+    hasTasks: seed % 11 === 7,
     hasReverts: (seed + 6) % 100 < 10,
     hasDeletions: Math.floor(seed / 100) % 10 === 9,
     appendMs: pick(random, [0.2, 1, 5, 30]),

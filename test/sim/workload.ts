@@ -15,6 +15,7 @@ import { CANCEL_HEADER, SHIELD_HEADER } from "../../src/actors/message/envelope-
 import { WHOLE_REQUEST_BYTES_MAX } from "../../src/actors/message/logged-requests.ts";
 import { SERVERS, SPEAKER } from "./outside.ts";
 import type { Deed, Op, Plan } from "./plan.ts";
+import { ONCE, QUEUES } from "./programs.ts";
 import { pick } from "./swarm.ts";
 import type { Swarm } from "./swarm.ts";
 
@@ -88,6 +89,20 @@ export class Workload {
     return ops;
   }
 
+  private task(self: string, depth: number): Op {
+    const { random } = this;
+    const isOnce = random.chance(0.3);
+    return {
+      op: "ask",
+      to: `caxton/task/${pick(random, Object.keys(QUEUES))}`,
+      ms: pick(random, [200, 5000, 1e9]),
+      header: isOnce ? ONCE : undefined,
+      watches: random.chance(0.3),
+      plan: { ops: [], padding: isOnce ? "once" : "", ...this.bulk() },
+      then: depth >= DEPTH_MAX ? [] : this.ops(self, depth + 1),
+    };
+  }
+
   private op(self: string, depth: number): Op[] {
     const { random } = this;
     const chance = random.nextFloat();
@@ -96,6 +111,7 @@ export class Workload {
       const to = this.receiver();
       return [{ op: "send", to, plan: { ops: this.ops(to, depth + 1), ...this.bulk() } }];
     }
+    if (this.swarm.hasTasks && chance > 0.4 && chance < 0.55) return [this.task(self, depth)];
     if (chance < 0.45 && !leaf) return [this.ask(self, depth)];
     if (chance < 0.47) {
       const server = pick(random, SERVERS);

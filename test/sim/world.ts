@@ -2,12 +2,13 @@
  * One run: nodes with their storage, clients, operators, and the checks. The first phase has faults. Then everything is
  * repaired, and all work has to be completed.
  */
+import { namespaceOf } from "../../src/actors/message/address.ts";
 import type { PartitionState } from "../../src/actors/partition/state/partition-state.ts";
 import { CaxtonError } from "../../src/base/errors.ts";
 import { RestartRecovery } from "../../src/actors/log/restart-recovery.ts";
 import type { PartitionProcessor } from "../../src/actors/partition/processor.ts";
 import { copiesOfSleepers } from "../support/sleepers.ts";
-import { EPHEMERAL } from "./agents.ts";
+import { EPHEMERAL, FOREIGN, WORK } from "./agents.ts";
 import { Chaos } from "./chaos.ts";
 import { Checks } from "./checks.ts";
 import { Clients } from "./clients.ts";
@@ -17,6 +18,7 @@ import { EXIT_LIVENESS, SimFailure, promise } from "./failure.ts";
 import { describe, isIdle } from "./idle.ts";
 import { Operator } from "./operator.ts";
 import { Outside } from "./outside.ts";
+import { Programs } from "./programs.ts";
 import { Reverter } from "./reverter.ts";
 import type { ReadsAt } from "./sim-blobs.ts";
 import { SimCluster } from "./sim-cluster.ts";
@@ -46,6 +48,7 @@ export class World {
   private readonly operator: Operator;
   private readonly cluster: SimCluster;
   private readonly outside: Outside;
+  private readonly programs: Programs;
   private readonly chaos: Chaos;
   private processes = 0;
   private isHealing = false;
@@ -105,8 +108,15 @@ export class World {
     });
     this.cluster = new SimCluster({ ...parts("cluster"), log, create: (id) => this.create(id) });
     const { cluster } = this;
+    this.programs = new Programs({
+      ...parts("programs"),
+      namespaces: (swarm.hasNamespaces ? [WORK, FOREIGN] : [WORK]).map(namespaceOf),
+      entrance: () => (swarm.nodes === 1 ? at(0) : cluster.entrance()),
+      isOpen: (partition, ask) => this.checks.hasAsk(partition, ask),
+      hasLostTail: () => log.hasLostTail,
+    });
     this.chaos = new Chaos({
-      ...{ ...parts("chaos"), log, sends, cluster, operator },
+      ...{ ...parts("chaos"), log, sends, cluster, operator, programs: this.programs },
       reverter: new Reverter({ ...parts("reverter"), at }),
       tailLost: () => {
         clients.tailLost(this.checks.tailLost());
@@ -202,6 +212,7 @@ export class World {
     const begin = (): void => {
       this.clients.start();
       this.sends.start();
+      if (swarm.hasTasks) this.programs.start();
       this.chaos.start();
       timeline.after(faultsMs, () => {
         this.isHealing = true;
