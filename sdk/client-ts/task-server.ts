@@ -34,7 +34,10 @@ export interface ServeOptions {
   readonly slots?: number | undefined;
   /** Tasks that all programs of the queue run at once. If programs differ, the lowest limit counts. Default: no limit. */
   readonly queueSlots?: number | undefined;
-  /** Time without a renewal after which an attempt counts as lost. Raise it if handlers block the event loop for long. Default: 30,000. */
+  /**
+   * Time without a renewal after which an attempt counts as lost. Set it if handlers block the event loop for long.
+   * Default: 30,000, but only 5,000 once the node has seen the connection break.
+   */
   readonly leaseMs?: number | undefined;
   /** Called for problems that don't stop the program: a lost connection, or a result that came too late. By default they go to standard error. */
   readonly onWarning?: ((text: string) => void) | undefined;
@@ -60,6 +63,7 @@ export class QueueServer implements TaskServer {
   readonly #channel: Channel;
   readonly #handler: TaskHandler;
   readonly #offer: ServeTasksRequest;
+  readonly #leaseMs: number;
   readonly #warn: (text: string) => void;
   readonly #attempts = new Map<string, TaskAttempt>();
   /** Attempts with a report that is not written on the present stream. */
@@ -84,7 +88,7 @@ export class QueueServer implements TaskServer {
     const [namespace, name, ...rest] = queue.split("/");
     if (name === undefined || rest.length > 0)
       throw new RangeError(`A queue is named namespace/name, not "${queue}"`);
-    const { slots = SLOTS_DEFAULT, queueSlots = 0, leaseMs = LEASE_DEFAULT_MS } = options;
+    const { slots = SLOTS_DEFAULT, queueSlots = 0, leaseMs = 0 } = options;
     for (const [key, value] of Object.entries({ slots, queueSlots, leaseMs }))
       if (value !== value >>> 0)
         throw new RangeError(`${key} must be a whole number, not ${value}`);
@@ -93,7 +97,8 @@ export class QueueServer implements TaskServer {
       .slice(0, 64);
     const program = `${host}-${process.pid}-${randomBytes(4).toString("hex")}`;
     const offer = { namespace: namespace!, queue: name, program, slots, queueSlots };
-    this.#offer = ServeTasksRequest.create({ ...offer, leaseMs: leaseMs || LEASE_DEFAULT_MS });
+    this.#offer = ServeTasksRequest.create({ ...offer, leaseMs });
+    this.#leaseMs = leaseMs || LEASE_DEFAULT_MS;
     this.#channel = channel;
     this.#handler = handler;
     this.#warn =
@@ -153,7 +158,7 @@ export class QueueServer implements TaskServer {
   async #serveStream(): Promise<Error> {
     const channel = this.#channel;
     try {
-      const route = await channel.route(Date.now() + this.#offer.leaseMs / 2, new Set());
+      const route = await channel.route(Date.now() + this.#leaseMs / 2, new Set());
       if (this.#isDone()) return new Error("The program has stopped.");
       const stream = channel.duplex(TaskServiceService.serveTasks, route);
       const ended = await this.#run(stream);
@@ -272,7 +277,7 @@ export class QueueServer implements TaskServer {
 
   #check(): void {
     const nowMs = performance.now();
-    const { leaseMs } = this.#offer;
+    const leaseMs = this.#leaseMs;
     // A process that was busy reads its sockets first.
     const wasBusy = nowMs - this.#checkedMs > 2 * CHECK_MS && !this.#wasBusy;
     [this.#checkedMs, this.#wasBusy] = [nowMs, wasBusy];
@@ -289,7 +294,7 @@ export class QueueServer implements TaskServer {
 
   #closeIfDone(): void {
     if (!this.#isDone()) return;
-    this.#stream?.end();
+    this.#stream?.end({ ...NO_FIELDS, done: true });
     this.#stream = undefined;
   }
 

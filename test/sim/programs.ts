@@ -5,7 +5,11 @@
  * 2. At most one result of a task is accepted.
  * 3. No more open tasks of the limited queue run than its limit.
  */
-import type { OfferedTask, ProgramEvents, ProgramSession } from "../../src/actors/contract/index.ts";
+import type {
+  OfferedTask,
+  ProgramEvents,
+  ProgramSession,
+} from "../../src/actors/contract/index.ts";
 import type { AttemptEnd } from "../../src/actors/partition/index.ts";
 import { hasCode } from "../../src/base/errors.ts";
 import type { SeededRandom } from "../../src/base/random.ts";
@@ -142,7 +146,9 @@ class Stream {
   send(to: "node" | "program", action: () => void): void {
     const { nowMs } = this.#timeline;
     const atMs = (this.#arrivalMs[to] = Math.max(nowMs + 2, this.#arrivalMs[to] + 0.001));
-    const arrive = (): void => void (this.isBroken || action());
+    const arrive = (): void => {
+      if (!this.isBroken) action();
+    };
     this.#timeline.after(atMs - nowMs, () => (to === "node" ? this.node.run(arrive) : arrive()));
   }
 }
@@ -204,7 +210,7 @@ class Program {
     if (node === undefined) return;
     const stream = (this.#stream = new Stream(node, ports.timeline));
     const { queue, limit: queueSlots } = this;
-    const slots = { slots: 3, queueSlots, leaseMs: LEASE_MS };
+    const slots = { slots: 3, queueSlots, leaseMs: LEASE_MS, hasDefaultLease: true };
     const offer = { queue, program: this.#name, stream: ++this.#streams, ...slots };
     stream.send("node", () => {
       try {
@@ -243,6 +249,7 @@ class Program {
     };
     return {
       isBehind: false,
+      saved: () => undefined,
       task: (task) => send(() => this.#run(task)),
       answered: (lease, answer) => send(() => answered(lease, answer)),
     };
@@ -254,14 +261,19 @@ class Program {
     const attempt: Attempt = { ...facts, end: undefined, isWritten: false, isKilled: false };
     this.#attempts.set(task.lease, attempt);
     this.#all.began(attempt, this.limit);
-    const text = (bytes: number) => ({ contentType: "text/plain", content: Buffer.alloc(bytes, "r") });
+    const text = (bytes: number) => ({
+      contentType: "text/plain",
+      content: Buffer.alloc(bytes, "r"),
+    });
     const stream = this.#stream!;
     if (random.chance(0.5))
       stream.send("node", () => stream.session!.progress(task.lease, text(5)));
     timeline.after(random.below(400), () => {
       if (this.#isKilled) return;
       const bytes = swarm.hasLarge && random.chance(0.2) ? 300_000 : random.below(50);
-      const kind = random.chance(0.75) ? "succeeded" : pick(random, ["failed", "rejected"] as const);
+      const kind = random.chance(0.75)
+        ? "succeeded"
+        : pick(random, ["failed", "rejected"] as const);
       attempt.end = kind === "succeeded" ? { kind, ...text(bytes) } : { kind, error: "told to" };
       this.#all.ended(attempt);
       this.#write(attempt);

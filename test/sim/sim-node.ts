@@ -6,7 +6,6 @@ import { QuotaKeeper } from "../../src/control/quotas/quota-keeper.ts";
 import { PartitionContended } from "../../src/actors/log/restart-recovery.ts";
 import { LogAppender } from "../../src/actors/log/log-appender.ts";
 import { LogRetention } from "../../src/actors/log/log-retention.ts";
-import type { PartitionCalls } from "../../src/actors/pool/cluster-port.ts";
 import { QueueAdmin } from "../../src/control/tasks/queue-admin.ts";
 import { HttpRequests } from "../../src/actors/pool/calls/http-requests.ts";
 import type { PartitionCalls } from "../../src/actors/pool/cluster-port.ts";

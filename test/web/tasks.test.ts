@@ -1,10 +1,38 @@
-/** Runs the tasks of a TypeScript agent in programs of the TypeScript library, on one node. */
-import { afterAll, beforeAll } from "vitest";
-import { TaskAgent, testTasks } from "../support/task-agent.ts";
+/** Runs the tasks of a TypeScript agent on one node. */
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { connect } from "../../sdk/client-ts/index.ts";
+import { LastingEffectKind, WaitKind } from "../../src/gen/caxton/v1/actor.ts";
+import type { ServeTasksRequest } from "../../src/gen/caxton/v1/task.ts";
+import { reservePort } from "../support/ports.ts";
+import { RawProgram } from "../support/raw-program.ts";
+import { aborted, TaskAgent, testTasks } from "../support/task-agent.ts";
+import { TcpProxy } from "../support/tcp-proxy.ts";
+import { until } from "../support/until.ts";
 import { KitNode } from "./kit-node.ts";
 
-const node = new KitNode(["storage.sizeBytesMax=1073741824"]);
+// Programs find the node again after a restart.
+const port = await reservePort();
+const node = new KitNode(["storage.sizeBytesMax=1073741824", `api.grpc.port=${port}`]);
 const agent = new TaskAgent(node, "typescript");
+
+const raw = (offer: Partial<ServeTasksRequest>) => new RawProgram(node.server.endpoint, offer);
+
+/** Returns a client that outlasts the node's restarts. */
+function ownClient(endpoint = node.server.endpoint) {
+  const client = connect({ endpoint });
+  onTestFinished(() => client.close());
+  return client;
+}
+
+async function tasksIn(queue: string) {
+  return (await node.client.tasks.listTasks({ namespace: "default", queue })).tasks;
+}
+
+async function otherAgent(name: string, spec: object = {}): Promise<TaskAgent> {
+  const other = new TaskAgent(node, "typescript", name);
+  await other.deploy(spec);
+  return other;
+}
 
 beforeAll(async () => {
   await node.start();
@@ -14,3 +42,273 @@ beforeAll(async () => {
 afterAll(() => node.stop());
 
 testTasks(node, agent);
+
+describe("a lease", () => {
+  test("that is not renewed ends, and only the result of the next attempt counts", async () => {
+    const silent = raw({ queue: "late", leaseMs: 1000 });
+    const outcome = agent.run({ queue: "late", retryDelayMs: 0 });
+    const first = await silent.task();
+    // The same program's next stream, so that only the lease tells the attempts apart.
+    const next = raw({ queue: "late", stream: 2, slots: 2, held: [first.lease], leaseMs: 1000 });
+    await until(() => next.answers.get(first.lease) === "stop");
+    next.write({});
+    const second = await next.task();
+    expect(second).toMatchObject({ attempt: 2, idempotencyKey: first.idempotencyKey });
+    expect(await next.succeed(first.lease, "late")).toBe("refused");
+    expect(await next.succeed(second.lease, "in time")).toBe("accepted");
+    expect(await next.succeed(second.lease, "again")).toBe("refused");
+    expect(await outcome).toMatchObject({ result: "in time" });
+  });
+
+  test("is renewed by the library for as long as the handler runs", async () => {
+    const { attempts } = agent.serve("long", aborted, { leaseMs: 1000 });
+    const outcome = await agent.run({ queue: "long", attemptTimeoutMs: 2500, attemptsMax: 1 });
+    expect(outcome.error).toContain("longer than its timeout");
+    expect(attempts).toHaveLength(1);
+  });
+
+  test("counts only for its own program and queue", async () => {
+    const owner = raw({ queue: "owned" });
+    const outcome = agent.run({ queue: "owned" });
+    const { lease } = await owner.task();
+    for (const other of [{ program: "other" }, { namespace: "other" }, { queue: "other" }])
+      expect(await raw({ queue: "owned", ...other }).succeed(lease, "forged")).toBe("refused");
+    await owner.succeed(lease, "own");
+    expect(await outcome).toMatchObject({ result: "own" });
+  });
+
+  test("of a task that has not reached its program costs no attempt", async () => {
+    const outcome = agent.run({ queue: "unseen", attemptsMax: 1 });
+    await raw({ queue: "unseen" }).task();
+    const second = raw({ queue: "unseen", stream: 2 });
+    expect(await second.task()).toMatchObject({ attempt: 1 });
+    second.write({ draining: true, done: true });
+    expect(await second.ended).toBeUndefined();
+    agent.serve("unseen", ({ attempt }) => attempt);
+    expect(await outcome).toMatchObject({ result: "1" });
+  });
+
+  test("ends soon after its program has gone, and a task with one attempt does not run again", async () => {
+    const gone = raw({ queue: "gone", slots: 2 });
+    const [once, retried] = [1, 2].map((attemptsMax) =>
+      agent.run({ queue: "gone", attemptsMax, retryDelayMs: 0 }, `gone${attemptsMax}`),
+    );
+    await gone.task(1);
+    const { attempts } = agent.serve("gone", () => "second");
+    // A cancelled call can look like this.
+    gone.write({ draining: true });
+    gone.stream.end();
+    expect(await once).toMatchObject({ code: "OUTCOME_UNKNOWN" });
+    expect(await retried).toMatchObject({ result: "second" });
+    expect(attempts).toMatchObject([{ attempt: 2 }]);
+  });
+});
+
+describe("a running task is not repeated", () => {
+  test("if the connection is cut, and the answer to its result is lost", async () => {
+    const proxy = await TcpProxy.start(port);
+    onTestFinished(() => proxy.close());
+    const gate = Promise.withResolvers<string>();
+    const { attempts, server, warnings } = agent.serve(
+      "cut",
+      () => gate.promise,
+      {},
+      ownClient(proxy.url),
+    );
+    const outcome = agent.run({ queue: "cut", attemptsMax: 1 });
+    await until(() => attempts.length === 1);
+    proxy.swallowAnswers();
+    gate.resolve("done");
+    expect(await outcome).toMatchObject({ result: "done" });
+    proxy.cut();
+    await server.stop();
+    expect([attempts.length, warnings]).toEqual([1, []]);
+  });
+
+  test.for(["SIGKILL", "SIGTERM"] as const)(
+    "after %s, and waiting tasks keep their state",
+    async (signal) => {
+      const [queue, gate] = [`restart-${signal}`, Promise.withResolvers<string>()];
+      const handler = (task: Parameters<typeof aborted>[0]) => {
+        task.progress(task.text);
+        if (task.text === "failing") throw new Error("broken");
+        return gate.promise;
+      };
+      const { attempts } = agent.serve(queue, handler, { slots: 1 }, ownClient());
+      await agent.send({ queue, inputs: ["failing", "running", "waiting"], retryDelayMs: 600_000 });
+      await until(async () =>
+        (await tasksIn(queue)).some(
+          ({ progress }) => Buffer.from(progress).toString() === "running",
+        ),
+      );
+      const stateOf = async () =>
+        (await tasksIn(queue)).map((task) => ({
+          ...task,
+          ageMs: 0,
+          retryInMs: task.retryInMs > 0,
+        }));
+      const before = await stateOf();
+      expect(before).toMatchObject([
+        { attempts: 1, program: "", lastError: "failed: broken", retryInMs: true },
+        { attempts: 1, program: expect.stringContaining(`-${process.pid}-`) },
+        { attempts: 0 },
+      ]);
+      node.client.close();
+      await node.server.kill(signal);
+      await node.start(node.server.directory);
+      expect(await stateOf()).toEqual(before);
+      gate.resolve("done");
+      await until(async () => (await tasksIn(queue)).length === 1);
+      expect(attempts.map(({ text }) => text)).toEqual(["failing", "running", "waiting"]);
+    },
+  );
+});
+
+describe("a queue", () => {
+  test("runs no more tasks than the lowest limit of its programs", async () => {
+    let [running, most] = [0, 0];
+    const handler = async () => {
+      most = Math.max(most, ++running);
+      await agent.queue("limited");
+      running--;
+    };
+    await agent.serve("limited", handler, { queueSlots: 3 }).server.ready;
+    await until(async () => (await agent.queue("limited"))?.queueSlots === 3);
+    agent.serve("limited", handler, { queueSlots: 5 }, ownClient());
+    const inputs = Array.from({ length: 30 }, (_, i) => i);
+    const orders = ["a", "b", "c"].map((key) => agent.runAll({ queue: "limited", inputs }, key));
+    expect((await Promise.all(orders)).flat().filter(({ code }) => code)).toEqual([]);
+    expect(most).toBe(3);
+    expect(await agent.queue("limited")).toMatchObject({ programs: 2, slots: 20, queueSlots: 3 });
+  });
+
+  test("lets actors take turns, and shows what waits for a program", async () => {
+    const keys = ["p", "q", "r", "s"];
+    for (const key of keys) await agent.send({ queue: "fair", inputs: Array(20).fill(key) }, key);
+    await until(async () => (await agent.queue("fair"))?.waiting === 80);
+    expect(await agent.queue("fair")).toMatchObject({
+      running: 0,
+      programs: 0,
+      oldestWaitingMs: expect.toSatisfy((ms) => ms > 0),
+    });
+    const { waits } = await node.client.actors.getActor({ address: agent.address("p") });
+    expect(waits).toContainEqual(expect.objectContaining({ kind: WaitKind.TASK, name: "fair" }));
+    const metrics = async () =>
+      (await fetch(`http://127.0.0.1:${node.server.httpPort}/metrics`)).text();
+    expect(await metrics()).toContain('caxton_tasks_waiting{namespace="default",queue="fair"} 80');
+    const { attempts, server } = agent.serve("fair", () => "", { slots: 1 });
+    for (const key of keys) await agent.outcomes(key);
+    expect(new Set(attempts.slice(0, 12).map(({ text }) => text)).size).toBe(4);
+    await server.stop();
+    expect(await metrics()).toContain('queue="fair",outcome="succeeded"} 80');
+    await until(async () => (await agent.queue("fair")) === undefined);
+  });
+
+  test("holds back the tasks of a suspended agent", async () => {
+    const paused = await otherAgent("paused");
+    const name = { namespace: "default", name: "paused" };
+    await paused.send({ queue: "held", inputs: ["paused"] });
+    await until(async () => (await agent.queue("held")) !== undefined);
+    await node.client.agents.suspendAgent(name);
+    const { attempts } = agent.serve("held", () => "");
+    for (const key of ["a", "b", "c", "d"])
+      await agent.run({ queue: "held", inputs: ["other"] }, `held-${key}`);
+    expect(attempts.map(({ text }) => text)).not.toContain("paused");
+    await node.client.agents.resumeAgent(name);
+    expect(await paused.outcomes("held")).toMatchObject([{ result: "" }]);
+  });
+});
+
+describe("open tasks end with their actor's memory", () => {
+  const actors = () => node.client.actors;
+  test.for([
+    ["reset", (address: string) => actors().resetActor({ address })],
+    ["deleted", (address: string) => actors().deleteActor({ address })],
+    ["removed", () => node.client.agents.deleteAgent({ namespace: "default", name: "removed" })],
+    [
+      "reverted",
+      async (address: string) => {
+        const to = { point: { $case: "turn", value: 1 } } as const;
+        const { tasks, effects } = await actors().revertActor({ address, to });
+        expect([tasks, effects[0]]).toMatchObject([
+          2,
+          { kind: LastingEffectKind.TASK, target: "reverted" },
+        ]);
+      },
+    ],
+  ] as const)("%s", async ([queue, end]) => {
+    const own = queue === "removed" ? await otherAgent(queue) : agent;
+    await own.outcomes(queue);
+    const { attempts } = own.serve(queue, aborted, { slots: 1 });
+    await own.send({ queue, inputs: [1, 2] });
+    await until(() => attempts.length === 1);
+    await end(own.address(queue));
+    await aborted(attempts[0]!);
+    expect(await tasksIn(queue)).toEqual([]);
+  });
+
+  test("a fork gets none of them, and its own tasks have other keys", async () => {
+    const address = agent.address("forked");
+    await agent.outcomes("forked");
+    await agent.send({ queue: "forked" });
+    await until(async () => (await tasksIn("forked")).length === 1);
+    await expect(actors().forkActor({ address, key: "busy" })).rejects.toMatchObject({
+      code: "POINT_BUSY",
+    });
+    await actors().forkActor({ address, key: "fork", at: { point: { $case: "turn", value: 1 } } });
+    await agent.send({ queue: "forked" }, "fork");
+    await until(async () => (await tasksIn("forked")).length === 2);
+    expect(new Set((await tasksIn("forked")).map((task) => task.idempotencyKey)).size).toBe(2);
+  });
+});
+
+test("an ephemeral actor's tasks have new keys after a restart, and those from its durable time don't run again", async () => {
+  const brief = await otherAgent("brief");
+  await brief.send({ queue: "once", attemptsMax: 1 });
+  await until(async () => (await tasksIn("once")).length === 1);
+  await brief.deploy({ durability: "ephemeral" });
+  const once = brief.serve("once", () => "", {}, ownClient());
+  const { attempts } = brief.serve("brief", () => "done", {}, ownClient());
+  await until(async () => (await tasksIn("once")).length === 0);
+  expect(await brief.run({ queue: "brief" })).toMatchObject({ result: "done" });
+  await node.crash();
+  expect(await brief.run({ queue: "brief" })).toMatchObject({ result: "done" });
+  expect(attempts[0]!.idempotencyKey).not.toBe(attempts[1]!.idempotencyKey);
+  expect([await tasksIn("once"), once.attempts.length]).toEqual([[], 1]);
+});
+
+describe("bad input", () => {
+  test("a result that no agent can get fails its task without a retry", async () => {
+    const small = await otherAgent("small", { limits: { messageBytesMax: 1024 } });
+    const results = {
+      promise: { later: Promise.resolve() },
+      long: "x".repeat(2000),
+      huge: Buffer.alloc(2 ** 25 + 1),
+    };
+    const { attempts } = small.serve("bad", ({ text }) => results[text as keyof typeof results]);
+    expect(await small.runAll({ queue: "bad", inputs: Object.keys(results) })).toMatchObject(
+      ["Promise", "spec.limits.messageBytesMax", "limits.messageBytesMax"].map((text) => ({
+        code: "TASK_REJECTED",
+        error: expect.stringContaining(text),
+      })),
+    );
+    expect(attempts).toHaveLength(3);
+    const [program, outcome] = [raw({ queue: "json" }), agent.run({ queue: "json" })];
+    await program.succeed((await program.task()).lease, "{", "application/json");
+    expect(await outcome).toMatchObject({ code: "TASK_REJECTED" });
+  });
+
+  test.for([
+    { queue: "" },
+    { queue: "a/b" },
+    { slots: 0 },
+    { slots: 10_001 },
+    { leaseMs: 1 },
+    { stream: 0 },
+    { program: "\u001b[31m" },
+    { held: ["nonsense"] },
+  ])("a stream with %j is refused", async (offer) => {
+    const error = await raw({ queue: "refused", ...offer }).ended;
+    expect(error!.metadata.get("caxton-code")).toEqual(["INVALID_ARGUMENT"]);
+  });
+});

@@ -99,14 +99,16 @@ type ServeTasksRequest struct {
 	Slots uint32 `protobuf:"varint,5,opt,name=slots,proto3" json:"slots,omitempty"`
 	// Tasks that all programs of the queue run at once. 0 sets no limit. If programs differ, the lowest limit counts.
 	QueueSlots uint32 `protobuf:"varint,6,opt,name=queue_slots,json=queueSlots,proto3" json:"queue_slots,omitempty"`
-	// Time without a renewal after which an attempt counts as lost, 1 s to 1 day. 0 means 30 s.
+	// Time without a renewal after which an attempt counts as lost, 1 s to 1 day. 0 means 30 s, or 5 s after the stream has broken.
 	LeaseMs uint32 `protobuf:"varint,7,opt,name=lease_ms,json=leaseMs,proto3" json:"lease_ms,omitempty"`
 	// Renews leases. Lists those whose final report has not been written on this stream, and must be complete in the first
 	// request: the node takes the program's other leases for tasks that never arrived.
 	Held    []string      `protobuf:"bytes,8,rep,name=held,proto3" json:"held,omitempty"`
 	Reports []*TaskReport `protobuf:"bytes,9,rep,name=reports,proto3" json:"reports,omitempty"`
 	// Asks for no further tasks on this stream.
-	Draining      bool `protobuf:"varint,10,opt,name=draining,proto3" json:"draining,omitempty"`
+	Draining bool `protobuf:"varint,10,opt,name=draining,proto3" json:"draining,omitempty"`
+	// Ends the stream. The node puts the tasks without a final report back into the queue, and does not count their attempts.
+	Done          bool `protobuf:"varint,11,opt,name=done,proto3" json:"done,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -211,6 +213,13 @@ func (x *ServeTasksRequest) GetDraining() bool {
 	return false
 }
 
+func (x *ServeTasksRequest) GetDone() bool {
+	if x != nil {
+		return x.Done
+	}
+	return false
+}
+
 type TaskReport struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Lease string                 `protobuf:"bytes,1,opt,name=lease,proto3" json:"lease,omitempty"`
@@ -297,7 +306,7 @@ type ServeTasksResponse struct {
 	Renewed []string   `protobuf:"bytes,3,rep,name=renewed,proto3" json:"renewed,omitempty"`
 	// Leases that have ended: their task was cancelled, or their time is over.
 	Stop []string `protobuf:"bytes,4,rep,name=stop,proto3" json:"stop,omitempty"`
-	// Leases whose final report is durable.
+	// Leases whose final report came in time. The end of their attempt is durable.
 	Accepted []string `protobuf:"bytes,5,rep,name=accepted,proto3" json:"accepted,omitempty"`
 	// Leases that had ended before their final report arrived. A report that is written again may have been accepted before.
 	Refused       []string `protobuf:"bytes,6,rep,name=refused,proto3" json:"refused,omitempty"`
@@ -975,7 +984,7 @@ var File_caxton_v1_task_proto protoreflect.FileDescriptor
 
 const file_caxton_v1_task_proto_rawDesc = "" +
 	"\n" +
-	"\x14caxton/v1/task.proto\x12\tcaxton.v1\x1a\x1cgoogle/api/annotations.proto\"\xac\x02\n" +
+	"\x14caxton/v1/task.proto\x12\tcaxton.v1\x1a\x1cgoogle/api/annotations.proto\"\xc0\x02\n" +
 	"\x11ServeTasksRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x14\n" +
 	"\x05queue\x18\x02 \x01(\tR\x05queue\x12\x18\n" +
@@ -988,7 +997,8 @@ const file_caxton_v1_task_proto_rawDesc = "" +
 	"\x04held\x18\b \x03(\tR\x04held\x12/\n" +
 	"\areports\x18\t \x03(\v2\x15.caxton.v1.TaskReportR\areports\x12\x1a\n" +
 	"\bdraining\x18\n" +
-	" \x01(\bR\bdraining\"\xa4\x01\n" +
+	" \x01(\bR\bdraining\x12\x12\n" +
+	"\x04done\x18\v \x01(\bR\x04done\"\xa4\x01\n" +
 	"\n" +
 	"TaskReport\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\tR\x05lease\x12-\n" +

@@ -40,7 +40,7 @@ type TaskServiceClient interface {
 	//     `held`, until its final report. A program that has been silent for three heartbeats gets no tasks.
 	//   - answers each lease in `held` with `renewed` or `stop`, and each final report with `accepted` or `refused`. An answer
 	//     can take long while a partition moves. It also sends `stop` unasked.
-	//   - ends the leases after at most 5 s if the stream breaks, unless the program opens another one.
+	//   - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
 	//   - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
 	//     its rights. It takes no compression.
 	//
@@ -54,8 +54,8 @@ type TaskServiceClient interface {
 	//  4. opens another stream, to any node, when the stream ends or has brought no response for half of `lease_ms`. It
 	//     ignores the old stream from then on, and writes the unanswered final reports again. It gives up only if the error
 	//     is neither retryable nor one of the connection, and a new token does not help.
-	//  5. stops by setting `draining`, and closes its side when all final reports are answered. It starts no task after
-	//     that. The node puts such tasks back into the queue, and does not count the attempt.
+	//  5. stops by setting `draining`. When all final reports are answered, it sends `done` and closes its side, and starts no
+	//     further task.
 	ServeTasks(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ServeTasksRequest, ServeTasksResponse], error)
 	// Lists the queues that have tasks or programs.
 	ListQueues(ctx context.Context, in *ListQueuesRequest, opts ...grpc.CallOption) (*ListQueuesResponse, error)
@@ -120,7 +120,7 @@ type TaskServiceServer interface {
 	//     `held`, until its final report. A program that has been silent for three heartbeats gets no tasks.
 	//   - answers each lease in `held` with `renewed` or `stop`, and each final report with `accepted` or `refused`. An answer
 	//     can take long while a partition moves. It also sends `stop` unasked.
-	//   - ends the leases after at most 5 s if the stream breaks, unless the program opens another one.
+	//   - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
 	//   - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
 	//     its rights. It takes no compression.
 	//
@@ -134,8 +134,8 @@ type TaskServiceServer interface {
 	//  4. opens another stream, to any node, when the stream ends or has brought no response for half of `lease_ms`. It
 	//     ignores the old stream from then on, and writes the unanswered final reports again. It gives up only if the error
 	//     is neither retryable nor one of the connection, and a new token does not help.
-	//  5. stops by setting `draining`, and closes its side when all final reports are answered. It starts no task after
-	//     that. The node puts such tasks back into the queue, and does not count the attempt.
+	//  5. stops by setting `draining`. When all final reports are answered, it sends `done` and closes its side, and starts no
+	//     further task.
 	ServeTasks(grpc.BidiStreamingServer[ServeTasksRequest, ServeTasksResponse]) error
 	// Lists the queues that have tasks or programs.
 	ListQueues(context.Context, *ListQueuesRequest) (*ListQueuesResponse, error)

@@ -185,9 +185,9 @@ export type {
   ProgramEvents,
   ProgramOffer,
   ProgramSession,
-  QueueInfo,
   QueueOperations,
 } from "./queues.ts";
+export type { QueueInfo } from "../partition/tasks/task-protocol.ts";
 export type { ScriptResult, ShownValue, Variable } from "./scripts.ts";
 export type { LostData, UpgradePreview, VariablesReport } from "./upgrades.ts";
 export type {

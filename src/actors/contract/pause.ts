@@ -8,7 +8,7 @@ export interface Pause {
 export interface ResumeRequest {
   /** Time at which the original server stopped. Defaults to the time of the first call of `resume`. */
   readonly stoppedAtMs?: number | undefined;
-  /** Allows HTTP calls that the original server may already have made after the backup was taken. */
+  /** Allows HTTP calls and tasks that the original server may already have made after the backup was taken. */
   readonly repeatsCalls: boolean;
 }
 
@@ -25,7 +25,7 @@ export interface WaitingAgent {
 
 export interface CallInDoubt {
   readonly actor: string;
-  /** Method and URL, without the query. */
+  /** Method and URL without the query, or "task" and the queue. */
   readonly request: string;
 }
 

@@ -1,4 +1,4 @@
-import type { AttemptEnd, QueueShare, TaskContent } from "../partition/tasks/task-protocol.ts";
+import type { AttemptEnd, QueueInfo, TaskContent } from "../partition/tasks/task-protocol.ts";
 
 /** The queues of tasks. A `queue` has the form `namespace/name`. */
 export interface QueueOperations {
@@ -10,8 +10,6 @@ export interface QueueOperations {
   tasks(queue: string, max: number): Promise<OpenTask[]>;
 }
 
-export type QueueInfo = QueueShare;
-
 export interface ProgramOffer {
   readonly queue: string;
   readonly program: string;
@@ -20,6 +18,8 @@ export interface ProgramOffer {
   /** 0 without a limit. */
   readonly queueSlots: number;
   readonly leaseMs: number;
+  /** If so, its leases end soon after its stream has broken. */
+  readonly hasDefaultLease: boolean;
 }
 
 /** Messages to a program. */
@@ -28,19 +28,25 @@ export interface ProgramEvents {
   readonly isBehind: boolean;
   task(task: OfferedTask): void;
   answered(lease: string, answer: "renewed" | "stop" | "accepted" | "refused"): void;
+  /** Called when `unsavedBytes` of the session has fallen. */
+  saved(): void;
 }
 
 /** One stream of a program. The methods that take leases throw INVALID_ARGUMENT if a text is no lease. */
 export interface ProgramSession {
   readonly heartbeatMs: number;
+  /** Size of the reports that are not durable yet. */
+  readonly unsavedBytes: number;
   /** Called for each request, before its reports. */
   heard(held: readonly string[], isDraining: boolean): void;
+  /** Called in place of the heartbeats that the node does not read. */
+  renewAll(): void;
   progress(lease: string, progress: TaskContent): void;
   finish(lease: string, end: AttemptEnd): void;
   /** Called when `isBehind` has become false. */
   caughtUp(): void;
-  /** A program that has `left` holds no tasks. After `broken` it may be dead. After `refused` it will probably call another node. */
-  close(how: "left" | "broken" | "refused"): void;
+  /** A program that is `done` has begun none of the tasks that it still has. After `broken` it may be dead. After `refused` it will probably call another node. */
+  close(how: "done" | "broken" | "refused"): void;
 }
 
 export interface OfferedTask extends TaskContent {

@@ -107,7 +107,7 @@ export { type AfterRestore, doubtUntilMs, OLD_WORK_HEADER, type Resumption } fro
 export { ASK_AT_DEADLINE, TIMER_AT_DUE, TIMER_AT_PAYLOAD } from "./older-effects.ts";
 export { HTTP_CONTENT_TYPE, RESERVED_NAMESPACE, servedByNode } from "./served-by-node.ts";
 export { TASK_ADDRESS } from "./task-headers.ts";
-export { QUEUE_NAME, QUEUE_NAME_RULE } from "./task-options.ts";
+export { QUEUE_NAME, QUEUE_NAME_RULE } from "./task-rules.ts";
 export {
   CLOSE_REASON_BYTES_MAX,
   CLOSE_UNKNOWN,

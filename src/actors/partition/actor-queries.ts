@@ -4,7 +4,9 @@ import { type CallInDoubt, CALLS_LISTED_MAX, type WaitingWork } from "../contrac
 import { TAG_REPLY_WITH } from "../message/envelope-codes.ts";
 import { envelopeParts, findExtension } from "../message/envelope.ts";
 import { isIdempotent } from "../message/http-parts.ts";
-import { isOldCall } from "../message/old-work.ts";
+import { type AfterRestore, isOldCall } from "../message/old-work.ts";
+import { queueNameOf, repeatsOldServer } from "../message/task-rules.ts";
+import type { PendingAsk } from "./state/actor.ts";
 import { actorInfo, listActors, listAddresses, waitsOf } from "./actor-views.ts";
 import { listByActivity } from "./actors-by-activity.ts";
 import type { PartitionProcessor } from "./processor.ts";
@@ -119,14 +121,11 @@ function* waitingWork({ state, clock, ports }: PartitionProcessor): BlobReading<
     for (const { address: actor, inbox, timers, asks } of actors) {
       counts.messages += inbox.length;
       for (const { dueMs } of timers.values()) if (dueMs <= elapsedMs) counts.timersDue++;
-      for (const { envelope } of [...asks.values()].flatMap(({ request }) => request ?? [])) {
-        const { content } = envelopeParts(envelope, 0);
-        const start = envelope.toString("latin1", content, content + START_BYTES);
-        const [request] = TO_SERVER.exec(start) ?? [];
+      for (const ask of asks.values()) {
+        const [request, isInDoubt] = callOf(ask, restore) ?? [];
         if (request === undefined) continue;
         counts.calls++;
-        if (isIdempotent(request) || restore === undefined || !isOldCall(restore, envelope))
-          continue;
+        if (isInDoubt !== true) continue;
         counts.callsInDoubt++;
         if (listed.length < CALLS_LISTED_MAX) listed.push({ actor, request });
       }
@@ -134,6 +133,21 @@ function* waitingWork({ state, clock, ports }: PartitionProcessor): BlobReading<
     return counts;
   });
   return { agents, callsInDoubt: listed };
+}
+
+/** Describes an HTTP call or a task, and says whether it will fail because the original server may have made it. */
+function callOf(
+  { request, task }: PendingAsk,
+  restore: AfterRestore | undefined,
+): [text: string, isInDoubt: boolean] | undefined {
+  if (task !== undefined)
+    return [`task ${queueNameOf(task.envelope)}`, repeatsOldServer(restore, task.envelope)];
+  if (request === undefined) return undefined;
+  const { envelope } = request;
+  const { content } = envelopeParts(envelope, 0);
+  const [text] = TO_SERVER.exec(envelope.toString("latin1", content, content + START_BYTES)) ?? [];
+  const isOld = restore !== undefined && isOldCall(restore, envelope);
+  return text === undefined ? undefined : [text, isOld && !isIdempotent(text)];
 }
 
 /** Keys that one read of the index counts. */

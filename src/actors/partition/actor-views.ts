@@ -3,7 +3,7 @@ import { DATE_MS_MAX } from "../../base/timer-delay.ts";
 import type { ActorWait } from "../contract/activity.ts";
 import type { ActivityOrder, ActorInfo, ActorStatus } from "../contract/actors.ts";
 import { envelopeParts, receiverOf } from "../message/envelope.ts";
-import { queueNameOf } from "../message/task-options.ts";
+import { queueNameOf } from "../message/task-rules.ts";
 import type { BlobReading } from "./state/index/reading.ts";
 import { findActor, type FoundActor, standInsOf } from "./sleep/stand-ins.ts";
 import { listSleepers } from "./sleep/stored-sleeper.ts";

@@ -94,7 +94,7 @@ export function applyControl(
     case "task-release":
     case "task-retry":
     case "task-progress":
-      applyTaskControl(state.asks, control);
+      applyTaskControl(state, control);
       break;
     case "clock-set":
     case "digest":

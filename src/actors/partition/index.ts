@@ -96,13 +96,13 @@ export { TURN_METRICS_LENGTH, turnCounts } from "./state/turn-metrics.ts";
 export {
   type AttemptEnd,
   CLAIM_TASKS_MAX,
+  type ClaimAnswer,
   type ClaimedTask,
   type LeaseReport,
   type ProgramStatus,
-  type QueueShare,
   type TaskContent,
   type TaskFacts,
-  type TaskWatch,
+  type TaskPoll,
 } from "./tasks/task-protocol.ts";
 export { HostFailure } from "./turns/host-failures.ts";
 export { replayedHandler, replayHandlers } from "./turns/open-handlers.ts";

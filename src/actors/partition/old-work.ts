@@ -93,8 +93,11 @@ export class OldWork {
     this.#lastSeq = state.lastSeq;
     for (const { number, request, task } of state.asks.values()) {
       const call = request ?? task;
-      if (call === undefined) this.#asks.set(number, false);
-      else if (isOldCall(restore, call.envelope)) this.#asks.set(number, true);
+      if (call === undefined) this.#asks.getOrInsert(number, false);
+      else if (isOldCall(restore, call.envelope)) {
+        this.#asks.set(number, true);
+        if (task?.watcher !== undefined) this.#asks.set(task.watcher.ask, true);
+      }
     }
     // If turns have run since the restore, old work may have set any timer. Its remaining delay is then counted from `cutMs` instead of from now.
     const isUntouched = state.time.lastNowMs < restore.restoredAtMs;

@@ -22,7 +22,7 @@ import { mustRestore } from "./state/pending-restore.ts";
 import type { PartitionProcessor } from "./processor.ts";
 import { flagGenerationOf } from "./state/flags/agent-flags.ts";
 import type { PartitionState } from "./state/partition-state.ts";
-import { censusOf, oldestTasks, queueShares } from "./tasks/task-views.ts";
+import { censusOf, oldestTasks, queuesOf } from "./tasks/task-views.ts";
 import { countTimeout } from "./turns/turn-usage.ts";
 import type {
   AgentShareInfo,
@@ -48,7 +48,7 @@ export type WorkerQueryKind =
   | "replaceable"
   | "stall"
   | "status"
-  | "task-watch";
+  | "task-poll";
 
 type StateKind = Exclude<QueryKind, WorkerQueryKind | ReadingKind>;
 
@@ -86,7 +86,7 @@ const ANSWERS: {
     const { incarnation, upTo, upToS, floor } = state.stream;
     return { incarnation, upTo, upToS, floor };
   },
-  queues: queueShares,
+  queues: queuesOf,
   tasks: oldestTasks,
   "task-census": censusOf,
   supervisor: (processor, { actorsMax }) => supervisorNode(processor, actorsMax),

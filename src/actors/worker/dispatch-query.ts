@@ -1,7 +1,9 @@
+import { CaxtonError } from "../../base/errors.ts";
 import { isReading, readAnswer } from "../partition/actor-queries.ts";
 import { answerQuery, partitionCounts, type WorkerQueryKind } from "../partition/queries.ts";
 import type { Query, QueryAnswers } from "../partition/query-protocol.ts";
 import { addressOf } from "../partition/control.ts";
+import { TASK_QUERIES } from "../partition/tasks/task-protocol.ts";
 import type { HostedPartition } from "./hosted-partition.ts";
 import type { WorkerQuotas } from "./quotas/worker-quotas.ts";
 
@@ -37,8 +39,8 @@ const HANDLERS: Handlers = {
     ports.partition(query.partition).processor.replacements.replace(query, reply),
   cancel: (query, ports, reply) =>
     ports.partition(query.partition).processor.cancellations.cancel(query, reply),
-  "task-watch": (query, ports, reply) =>
-    ports.partition(query.partition).processor.tasks.watch(query, reply),
+  "task-poll": (query, ports, reply) =>
+    ports.partition(query.partition).processor.tasks.poll(query, reply),
   "task-claim": (query, ports, reply) =>
     ports.partition(query.partition).processor.tasks.claim(query, reply),
   "task-reports": (query, ports, reply) =>
@@ -76,6 +78,14 @@ export function dispatchQuery(
   query: Query,
   reply: (answer: unknown) => void,
 ): void {
+  // A partition that is still making space in a full log has not put its tasks into queues, and would take all leases for ended.
+  if (
+    TASK_QUERIES.has(query.kind) &&
+    !ports.partition(query.partition).processor.state.local.tasks
+  ) {
+    reply(new CaxtonError("PARTITION_UNAVAILABLE", `Partition ${query.partition} is opening.`));
+    return;
+  }
   const address = wokenBy(ports, query);
   if (address === undefined) {
     answer(ports, query, reply);

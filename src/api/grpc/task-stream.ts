@@ -3,7 +3,8 @@
  *
  * Owns the responses that have not left.
  * 1. A program that has not read its tasks gets no further ones.
- * 2. The stream is not read while too many bytes of its results are not durable, or too many answers are unread.
+ * 2. The stream is not read while too many answers are unread, or too many bytes of its reports are not durable. In the second case the
+ *    node renews the leases itself.
  */
 import type { ServerDuplexStream } from "@grpc/grpc-js";
 import type { OfferedTask, ProgramEvents, ProgramSession } from "../../actors/contract/index.ts";
@@ -26,8 +27,8 @@ import { RequestStream } from "./request-stream.ts";
 const RESPONSE_BYTES = MIB;
 /** Approximate size of an answer, or of a task without its content. */
 const ITEM_BYTES = 64;
-/** Share of limits.inflightBytesMax for the results of one stream. */
-const RESULT_BYTES_SHARE = 1 / 4;
+/** Share of limits.inflightBytesMax for the reports of one stream. */
+const REPORT_BYTES_SHARE = 1 / 4;
 
 export type TaskStreamCall = ServerDuplexStream<
   ServeTasksRequest | CaxtonError,
@@ -55,10 +56,8 @@ export class TaskStream implements ProgramEvents {
   #response: ServeTasksResponse | undefined;
   #responseBytes = 0;
   readonly #unread = { bytes: 0, answers: 0 };
-  /** Kinds and sizes of the final reports that have no answer, by lease. */
-  readonly #finals = new Map<string, { readonly outcome: string; readonly bytes: number }>();
-  #resultBytes = 0;
-  #isDraining = false;
+  /** Kinds of the final reports that have no answer, by lease. */
+  readonly #finals = new Map<string, string>();
   #isEnded = false;
 
   constructor(stream: TaskStreamCall, ports: TaskStreamPorts) {
@@ -87,7 +86,7 @@ export class TaskStream implements ProgramEvents {
       }
     });
     // grpc-js also ends the requests of a call that was cancelled, or whose connection was lost.
-    stream.once("end", () => setImmediate(() => this.#requestsEnded()));
+    stream.once("end", () => this.#end("broken", undefined));
   }
 
   async #begin(request: ServeTasksRequest): Promise<void> {
@@ -104,26 +103,28 @@ export class TaskStream implements ProgramEvents {
     const resultBytesMax = api.config.current.limits.messageBytesMax;
     this.#queue = offer.queue;
     this.#next(0).terms = { leaseMs: offer.leaseMs, heartbeatMs, resultBytesMax };
-    this.#heartbeat = setInterval(() => this.isBehind || this.#next(0), heartbeatMs);
+    this.#heartbeat = setInterval(() => {
+      if (this.#stream.writableLength === 0) this.#next(0);
+      if (this.#hasUnsaved) session.renewAll();
+    }, heartbeatMs);
     this.#take(session, request);
   }
 
-  #take(session: ProgramSession, { held, reports, draining }: ServeTasksRequest): void {
-    this.#isDraining ||= draining;
+  #take(session: ProgramSession, { held, reports, draining, done }: ServeTasksRequest): void {
     session.heard(held, draining);
     for (const report of reports) {
       if (report.kind === TaskReportKind.PROGRESS)
         session.progress(report.lease, progressOf(report));
       else if (!this.#finals.has(report.lease)) this.#finish(session, report);
     }
-    this.#regulate();
+    if (done) this.#end("done", undefined);
+    else this.#regulate();
   }
 
   #finish(session: ProgramSession, report: TaskReport): void {
     const end = endOf(report, this.#ports.api.config.current.limits.messageBytesMax);
     session.finish(report.lease, end);
-    this.#finals.set(report.lease, { outcome: end.kind, bytes: report.content.length });
-    this.#resultBytes += report.content.length;
+    this.#finals.set(report.lease, end.kind);
   }
 
   get isBehind(): boolean {
@@ -143,11 +144,7 @@ export class TaskStream implements ProgramEvents {
       answer === "accepted" || answer === "refused" ? this.#finals.get(lease) : undefined;
     if (final === undefined) return;
     this.#finals.delete(lease);
-    this.#resultBytes -= final.bytes;
-    this.#ports.api.metrics.queues.attemptEnded(
-      this.#queue,
-      answer === "refused" ? "late" : final.outcome,
-    );
+    this.#ports.api.metrics.queues.attemptEnded(this.#queue, answer === "refused" ? "late" : final);
   }
 
   /** Returns the next response, to which the caller adds about `bytes`. */
@@ -174,18 +171,19 @@ export class TaskStream implements ProgramEvents {
     });
   }
 
-  #regulate(): void {
-    const { inflightBytesMax } = this.#ports.api.config.current.limits;
-    const isFull =
-      this.#resultBytes >= inflightBytesMax * RESULT_BYTES_SHARE ||
-      this.#unread.answers * ITEM_BYTES >= RESPONSE_BYTES;
-    if (isFull) this.#stream.pause();
-    else this.#stream.resume();
+  saved(): void {
+    if (this.#stream.isPaused()) this.#regulate();
   }
 
-  #requestsEnded(): void {
-    const hasLeft = this.#isDraining && !this.#stream.cancelled;
-    this.#end(hasLeft ? "left" : "broken", undefined);
+  get #hasUnsaved(): boolean {
+    const { inflightBytesMax } = this.#ports.api.config.current.limits;
+    return this.#session!.unsavedBytes >= inflightBytesMax * REPORT_BYTES_SHARE;
+  }
+
+  #regulate(): void {
+    const isFull = this.#hasUnsaved || this.#unread.answers * ITEM_BYTES >= RESPONSE_BYTES;
+    if (isFull) this.#stream.pause();
+    else this.#stream.resume();
   }
 
   #end(how: Parameters<ProgramSession["close"]>[0], error: CaxtonError | undefined): void {

@@ -45,7 +45,7 @@ export class QueueMetrics {
     );
     this.#attempts = new Counter({
       name: "caxton_task_attempts_total",
-      help: "Attempts whose end a program has reported to this node. outcome is succeeded, failed, rejected, interrupted, or late if the lease had ended.",
+      help: "Attempts whose end a program has reported to this node. outcome is succeeded, failed, rejected, interrupted, or late if the lease had ended. Covers the first 1000 queues.",
       labelNames: [...LABELS, "outcome"],
       registers,
       collect: () => this.#collect(),

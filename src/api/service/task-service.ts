@@ -74,7 +74,8 @@ export function offerOf(request: ServeTasksRequest): ProgramOffer {
     ...within("slots", slots, 1, SLOTS_MAX),
     ...within("lease_ms", leaseMs, LEASE_MS.min, LEASE_MS.max),
   ]);
-  return { queue: `${namespace}/${queue}`, program, stream, slots, queueSlots, leaseMs };
+  const lease = { leaseMs, hasDefaultLease: request.leaseMs === 0 };
+  return { queue: `${namespace}/${queue}`, program, stream, slots, queueSlots, ...lease };
 }
 
 /** Throws INVALID_ARGUMENT, INVALID_CONTENT or MESSAGE_TOO_LARGE. */
@@ -84,7 +85,9 @@ export function progressOf(report: TaskReport): TaskContent {
 
 /** Returns the end that a final report states. A result that no agent could get fails its task, because the program would send it again. */
 export function endOf(report: TaskReport, messageBytesMax: number): AttemptEnd {
-  const error = shortenMiddle(report.error, ERROR_CHARACTERS_MAX);
+  // Copies the text, because a slice would keep all of it in memory.
+  const error =
+    report.error && Buffer.from(shortenMiddle(report.error, ERROR_CHARACTERS_MAX)).toString();
   switch (report.kind) {
     case TaskReportKind.FAILED:
       return { kind: "failed", error };

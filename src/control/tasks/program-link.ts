@@ -2,14 +2,16 @@
  * The node's side of one stream of a task program. task.proto has the protocol.
  *
  * Owns the program's slots.
- * 1. Only the program's requests renew its leases, so a program that hangs as a whole loses them.
- * 2. A task that was claimed and can't be delivered is released, which costs it no attempt.
+ * 1. Only the program's heartbeats renew its leases, so a program that hangs as a whole loses them.
+ * 2. Renewals don't wait behind progress and results, which need a commit.
+ * 3. A task that was claimed and can't be delivered is released, which costs it no attempt.
  */
 import type { ProgramEvents, ProgramOffer, ProgramSession } from "../../actors/contract/index.ts";
 import { decodeMessage, hashAddressText, plainAddress } from "../../actors/message/index.ts";
 import {
   type AttemptEnd,
   CLAIM_TASKS_MAX,
+  type ClaimAnswer,
   type ClaimedTask,
   type LeaseReport,
   type TaskContent,
@@ -18,43 +20,47 @@ import { asBuffer } from "../../base/bytes.ts";
 import { coalesce } from "../../base/coalesce.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import { pause } from "../../base/scheduler.ts";
-import { type Change, LeaseReports } from "./lease-reports.ts";
 import { type Lease, leaseText, parseLease } from "./lease.ts";
 import { type QueuePorts, RETRY_MS } from "./queue-ports.ts";
 import { QueueSlots } from "./queue-slots.ts";
+import { type Change, type ReportListener, ReportSender } from "./report-sender.ts";
 import { publicFacts } from "./task-facts.ts";
 
 const HEARTBEATS_PER_LEASE = 10;
 const HEARTBEAT_MS_MAX = 3000;
 const SILENT_HEARTBEATS = 3;
-/** Time that a program has for its next stream if this one breaks. */
+/** Time that a program with the default lease has for its next stream if this one breaks. */
 const BROKEN_LEASE_MS = 5000;
 /** Time after which a program asks again for a slot of its queue, unless one of its own tasks ends first. */
 const FULL_QUEUE_MS = 200;
-/** Leases that a program may hold or have unanswered. A client library stays below twice its slots. */
+/** Leases that a program may hold or have unanswered. */
 const LEASES_MAX = 50_000;
+const RELEASED: Change = { end: { kind: "released" } };
 
 /** The part of ./queue-dispatcher.ts that a link uses. */
 export interface LinkOwner {
   /** Called when the link may have free slots again. */
   dispatch(): void;
   /** Called when the link has a lease in the partition. */
-  watchStops(partition: number): void;
+  pollStops(partition: number): void;
   remove(link: ProgramLink): void;
 }
 
-export class ProgramLink implements ProgramSession {
+type Senders = Record<"renewals" | "changes", ReportSender>;
+
+export class ProgramLink implements ProgramSession, ReportListener {
   readonly heartbeatMs: number;
+  unsavedBytes = 0;
   readonly #ports: QueuePorts;
   readonly #offer: ProgramOffer;
   readonly #events: ProgramEvents;
   readonly #owner: LinkOwner;
   readonly #slots: QueueSlots;
-  /** The leases that take a slot. */
+  /** The leases that take a slot, and those whose final report has no answer yet. */
   readonly #held = new Map<string, Lease>();
-  readonly #reports = new Map<number, LeaseReports>();
-  /** Final reports that have no answer yet. */
-  readonly #unanswered = new Set<string>();
+  readonly #finished = new Map<string, Lease>();
+  /** By partition. */
+  readonly #senders = new Map<number, Senders>();
   /** Slots for claims in flight. */
   #reserved = 0;
   #claims = 0;
@@ -63,7 +69,7 @@ export class ProgramLink implements ProgramSession {
   #isQueueFull = false;
   #isDraining = false;
   #isClosed = false;
-  /** Time for which a lease lasts after a renewal. It has a margin, so that the program gives up an attempt before the node retries it. */
+  /** Time for which a lease lasts after a renewal. It has a margin, so that the program aborts an attempt before the node retries it. */
   #leftMs: number;
 
   constructor(ports: QueuePorts, offer: ProgramOffer, events: ProgramEvents, owner: LinkOwner) {
@@ -76,7 +82,7 @@ export class ProgramLink implements ProgramSession {
     this.#slots = new QueueSlots(ports, offer, () => ({
       slots: this.#isDraining ? 0 : offer.slots,
       used: this.#held.size,
-      leftMs: this.#leftMs,
+      leftMs: this.#isClosed && this.#held.size === 0 ? 0 : this.#leftMs,
     }));
   }
 
@@ -90,19 +96,32 @@ export class ProgramLink implements ProgramSession {
   heard(held: readonly string[], isDraining: boolean): void {
     const { clock, partitions } = this.#ports;
     const isFirst = this.#heardMs === undefined;
-    const leases = held.map((text) => [text, this.#leaseOf(text)] as const);
     this.#heardMs = clock.monotonicMs();
     this.#isDraining ||= isDraining;
-    for (const [text, lease] of leases) {
-      if (this.#unanswered.has(text)) continue;
+    for (const text of held) {
+      if (this.#finished.has(text)) continue;
+      const lease = this.#leaseOf(text);
       this.#held.set(text, lease);
       this.#report(text, lease, { leftMs: this.#leftMs });
-      this.#owner.watchStops(lease.partition);
+      this.#owner.pollStops(lease.partition);
     }
     if (isFirst && this.#offer.stream > 1)
-      for (const partition of partitions.ids) this.#reportsTo(partition).complete();
-    if (this.#heardMs - this.#updatedMs >= this.heartbeatMs / 2) void this.#update();
-    this.caughtUp();
+      for (const partition of partitions.ids) this.#sendersTo(partition).renewals.complete();
+    if (this.#heardMs - this.#updatedMs >= this.heartbeatMs / 2) {
+      this.#renew(this.#finished);
+      void this.#update();
+    }
+    this.#owner.dispatch();
+  }
+
+  renewAll(): void {
+    this.#renew(this.#held);
+    this.#renew(this.#finished);
+    void this.#update();
+  }
+
+  #renew(leases: ReadonlyMap<string, Lease>): void {
+    for (const [text, lease] of leases) this.#report(text, lease, { leftMs: this.#leftMs });
   }
 
   progress(text: string, progress: TaskContent): void {
@@ -113,27 +132,30 @@ export class ProgramLink implements ProgramSession {
   finish(text: string, end: AttemptEnd): void {
     const lease = this.#leaseOf(text);
     this.#held.delete(text);
-    this.#unanswered.add(text);
+    this.#finished.set(text, lease);
     this.#report(text, lease, { end });
     this.#isQueueFull = false;
     if (this.#slots.isLimited) void this.#update();
-    this.caughtUp();
+    this.#owner.dispatch();
   }
 
   caughtUp(): void {
     this.#owner.dispatch();
   }
 
-  close(how: "left" | "broken" | "refused"): void {
+  close(how: "done" | "broken" | "refused"): void {
     if (this.#isClosed) return;
     this.#isClosed = this.#isDraining = true;
     this.#owner.remove(this);
-    if (how === "broken") this.#leftMs = Math.min(this.#leftMs, BROKEN_LEASE_MS);
-    const change = how === "left" ? RELEASED : { leftMs: this.#leftMs };
-    if (how !== "refused")
-      for (const [text, lease] of this.#held) this.#report(text, lease, change);
-    if (how === "left") this.#held.clear();
-    for (const reports of this.#reports.values()) reports.close();
+    if (how === "done") for (const [text, lease] of this.#held) this.#release(text, lease);
+    if (how === "broken" && this.#offer.hasDefaultLease) {
+      this.#leftMs = BROKEN_LEASE_MS;
+      this.#renew(this.#held);
+    }
+    for (const { renewals, changes } of this.#senders.values()) {
+      renewals.close();
+      changes.close();
+    }
     void this.#update();
   }
 
@@ -147,55 +169,61 @@ export class ProgramLink implements ProgramSession {
       if (lease.partition === partition) this.#report(text, lease, {});
   }
 
-  /** Gives the program up to `wanted` tasks of the partition. Returns how many more can start there, and never rejects. */
+  /** Gives the program up to `wanted` tasks of the partition. Returns how many more may be able to start there, and never rejects. */
   async claim(partition: number, wanted: number): Promise<number> {
     const reserved = Math.min(wanted, CLAIM_TASKS_MAX);
+    const claim = ++this.#claims;
     this.#reserved += reserved;
-    try {
-      const isLimited = this.#slots.isLimited;
-      const granted = isLimited ? await this.#slots.acquire(reserved) : reserved;
-      if (granted > 0) return await this.#take(partition, granted, isLimited);
-      this.#waitForQueue();
-    } catch {
-      await pause(this.#ports.scheduler, RETRY_MS);
-    } finally {
-      this.#reserved -= reserved;
-    }
-    return wanted;
+    const more = await this.#take(partition, claim, reserved).catch(() => undefined);
+    this.#reserved -= reserved;
+    if (more !== undefined) return more;
+    // Other partitions may use the slots while this one fails.
+    this.#owner.dispatch();
+    void this.#update();
+    await this.#undo(partition, claim);
+    return 0;
   }
 
-  async #take(partition: number, tasksMax: number, isLimited: boolean): Promise<number> {
-    const { queue, program, stream } = this.#offer;
-    const claim = ++this.#claims;
-    const request = { partition, queue, program, stream, claim, tasksMax, leaseMs: this.#leftMs };
-    this.#owner.watchStops(partition);
-    // A former owner can't log a start, so it need not confirm its ownership.
-    const { tasks, ready } = await this.#untilAnswered(() =>
-      this.#ports.partitions.query({ kind: "task-claim", ...request, allowsStale: true }),
-    ).finally(() => isLimited && this.#slots.settle(tasksMax));
+  async #take(partition: number, claim: number, wanted: number): Promise<number> {
+    const { isLimited } = this.#slots;
+    const granted = isLimited ? await this.#slots.acquire(wanted) : wanted;
+    if (granted === 0) {
+      this.#waitForQueue();
+      return wanted;
+    }
+    this.#owner.pollStops(partition);
+    const { tasks, ready } = await this.#query(partition, claim, granted).finally(
+      () => isLimited && this.#slots.settle(granted),
+    );
     const claimed = tasks.map((task) => this.#hold(task, partition, claim));
     // The queue's home may have moved, and granted the same slots to another program, while the claim was in flight.
     const excess = isLimited ? await this.#slots.update().catch(() => Infinity) : 0;
     for (const [i, { text, lease, deliver }] of claimed.entries()) {
       if (i < claimed.length - excess && !this.#isDraining) deliver();
-      else {
-        this.#held.delete(text);
-        this.#report(text, lease, RELEASED);
-      }
+      else this.#release(text, lease);
     }
     return ready;
   }
 
-  /** Repeats a claim, whose tasks would otherwise wait until their leases end. */
-  async #untilAnswered<T>(query: () => Promise<T>): Promise<T> {
-    for (;;) {
-      try {
-        return await query();
-      } catch (error) {
-        if (this.#isClosed) throw error;
-        await pause(this.#ports.scheduler, RETRY_MS);
+  /** Releases the tasks of a claim that has failed. If it was logged, they would otherwise wait until their leases end. */
+  async #undo(partition: number, claim: number): Promise<void> {
+    while (!this.#isClosed) {
+      await pause(this.#ports.scheduler, RETRY_MS);
+      const answer = await this.#query(partition, claim, 0).catch(() => undefined);
+      for (const task of answer?.tasks ?? []) {
+        const { text, lease } = this.#hold(task, partition, claim);
+        this.#release(text, lease);
       }
+      if (answer !== undefined) return;
     }
+  }
+
+  #query(partition: number, claim: number, tasksMax: number): Promise<ClaimAnswer> {
+    const { queue, program, stream } = this.#offer;
+    const request = { partition, queue, program, stream, claim, tasksMax, leaseMs: this.#leftMs };
+    // A former owner can't log a start, so it need not confirm its ownership for that.
+    const allowsStale = tasksMax > 0;
+    return this.#ports.partitions.query({ kind: "task-claim", ...request, allowsStale });
   }
 
   #hold(
@@ -203,11 +231,8 @@ export class ProgramLink implements ProgramSession {
     partition: number,
     claim: number,
   ): { text: string; lease: Lease; deliver: () => void } {
-    const { sender, content, contentType, headers } = decodeMessage(
-      asBuffer(task.envelope),
-      0,
-      true,
-    );
+    const envelope = asBuffer(task.envelope);
+    const { sender, content, contentType, headers } = decodeMessage(envelope, 0, true);
     const { stream } = this.#offer;
     const text = leaseText(hashAddressText(sender), task.ask, stream, claim);
     const lease = { partition, ask: task.ask, stream, claim };
@@ -221,6 +246,11 @@ export class ProgramLink implements ProgramSession {
     return { text, lease, deliver };
   }
 
+  #release(text: string, lease: Lease): void {
+    this.#held.delete(text);
+    this.#report(text, lease, RELEASED);
+  }
+
   #waitForQueue(): void {
     if (this.#isQueueFull) return;
     this.#isQueueFull = true;
@@ -230,7 +260,7 @@ export class ProgramLink implements ProgramSession {
     });
   }
 
-  /** Sends the program's status soon. If that fails, the next heartbeat repeats it. */
+  /** Sends the program's status soon. If that fails, the next heartbeat retries it. */
   readonly #update = coalesce(async () => {
     this.#updatedMs = this.#ports.clock.monotonicMs();
     await this.#slots.update().catch(() => undefined);
@@ -239,32 +269,38 @@ export class ProgramLink implements ProgramSession {
   #leaseOf(text: string): Lease {
     const known = this.#held.get(text);
     if (known !== undefined) return known;
-    if (this.#held.size + this.#unanswered.size >= LEASES_MAX)
+    if (this.#held.size + this.#finished.size >= LEASES_MAX)
       throw new CaxtonError("OVERLOADED", `A stream can have ${LEASES_MAX} open leases.`);
     return parseLease(text, this.#ports.partitions.count);
   }
 
   #report(text: string, lease: Lease, change: Change): void {
-    this.#reportsTo(lease.partition).add(text, lease, change);
+    const { renewals, changes } = this.#sendersTo(lease.partition);
+    ((change.end ?? change.progress) ? changes : renewals).add(text, lease, change);
   }
 
-  #reportsTo(partition: number): LeaseReports {
-    return this.#reports.getOrInsertComputed(partition, () => {
-      const answered = this.#answered.bind(this);
-      const reports = new LeaseReports(this.#ports, this.#offer, partition, answered);
-      if (this.#isClosed) reports.close();
-      return reports;
+  #sendersTo(partition: number): Senders {
+    return this.#senders.getOrInsertComputed(partition, () => {
+      const create = (): ReportSender => {
+        const sender = new ReportSender(this.#ports, this.#offer, partition, this);
+        if (this.#isClosed) sender.close();
+        return sender;
+      };
+      return { renewals: create(), changes: create() };
     });
   }
 
-  #answered(text: string, { end, leftMs }: LeaseReport, isValid: boolean): void {
+  answered(text: string, { end, leftMs }: LeaseReport, isValid: boolean): void {
     if (this.#isClosed) return;
     if (end !== undefined) {
-      if (this.#unanswered.delete(text))
+      if (this.#finished.delete(text))
         this.#events.answered(text, isValid ? "accepted" : "refused");
     } else if (this.#held.has(text) && (!isValid || leftMs !== undefined))
       this.#events.answered(text, isValid ? "renewed" : "stop");
   }
-}
 
-const RELEASED: Change = { end: { kind: "released" } };
+  counted(bytes: number): void {
+    this.unsavedBytes += bytes;
+    if (bytes < 0 && !this.#isClosed) this.#events.saved();
+  }
+}

@@ -3,7 +3,7 @@
  *
  * Owns the long polls of the partitions. Each partition is polled, has tasks that wait for a free slot, or has one claim in flight.
  */
-import type { TaskWatch } from "../../actors/partition/index.ts";
+import type { TaskPoll } from "../../actors/partition/index.ts";
 import { pause } from "../../base/scheduler.ts";
 import type { LinkOwner, ProgramLink } from "./program-link.ts";
 import { type QueuePorts, RETRY_MS } from "./queue-ports.ts";
@@ -16,7 +16,7 @@ export class QueueDispatcher implements LinkOwner {
   /** The number of tasks that could start, by partition. The first partition is next. */
   readonly #ready = new Map<number, number>();
   /** Partitions that are polled for attempts that have stopped. */
-  readonly #stopsWatched = new Set<number>();
+  readonly #stopsPolled = new Set<number>();
   #isDispatching = false;
 
   /** Calls `ended` when its last program has left. It takes no further one then. */
@@ -28,7 +28,7 @@ export class QueueDispatcher implements LinkOwner {
 
   add(link: ProgramLink): void {
     if (this.#links.add(link).size > 1) return;
-    for (const partition of this.#ports.partitions.ids) void this.#watchReady(partition);
+    for (const partition of this.#ports.partitions.ids) void this.#pollReady(partition);
   }
 
   remove(link: ProgramLink): void {
@@ -46,9 +46,9 @@ export class QueueDispatcher implements LinkOwner {
         if (link === undefined) return;
         this.#ready.delete(partition);
         // More tasks may have come since the partition has counted them.
-        void link.claim(partition, Math.min(free, 2 * ready)).then((left) => {
-          if (left > 0) this.#ready.set(partition, left);
-          else void this.#watchReady(partition);
+        void link.claim(partition, Math.min(free, 2 * ready)).then((more) => {
+          if (more > 0) this.#ready.set(partition, more);
+          else void this.#pollReady(partition);
           this.dispatch();
         });
       }
@@ -66,9 +66,9 @@ export class QueueDispatcher implements LinkOwner {
     return [best, most];
   }
 
-  async #watchReady(partition: number): Promise<void> {
+  async #pollReady(partition: number): Promise<void> {
     while (this.#links.size > 0) {
-      const ready = await this.#watch(partition, "ready");
+      const ready = await this.#poll(partition, "ready");
       if (ready === 0) continue;
       this.#ready.set(partition, ready);
       this.dispatch();
@@ -76,23 +76,23 @@ export class QueueDispatcher implements LinkOwner {
     }
   }
 
-  watchStops(partition: number): void {
-    if (this.#stopsWatched.has(partition)) return;
-    this.#stopsWatched.add(partition);
-    void this.#watch(partition, "stopped").then((stopped) => {
-      this.#stopsWatched.delete(partition);
+  pollStops(partition: number): void {
+    if (this.#stopsPolled.has(partition)) return;
+    this.#stopsPolled.add(partition);
+    void this.#poll(partition, "stopped").then((stopped) => {
+      this.#stopsPolled.delete(partition);
       const holders = [...this.#links].filter((link) => link.hasLeaseIn(partition));
       // Polls before it checks, so that no stop falls between the two. A heartbeat finds any other.
-      if (holders.length > 0) this.watchStops(partition);
+      if (holders.length > 0) this.pollStops(partition);
       if (stopped > 0) for (const link of holders) link.check(partition);
     });
   }
 
-  async #watch(partition: number, until: TaskWatch["until"]): Promise<number> {
+  async #poll(partition: number, until: TaskPoll["until"]): Promise<number> {
     const { partitions, scheduler } = this.#ports;
     const query = { partition, queue: this.#queue, until, allowsStale: true };
     try {
-      return await partitions.query({ kind: "task-watch", ...query });
+      return await partitions.query({ kind: "task-poll", ...query });
     } catch {
       await pause(scheduler, RETRY_MS);
       return 0;

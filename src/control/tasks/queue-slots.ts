@@ -1,5 +1,5 @@
 /**
- * Tells the home partition of a queue about one stream of a program, and gets slots from it if the queue has a limit.
+ * Reports to the home partition of a queue on one stream of a program, and gets slots from it if the queue has a limit.
  *
  * Statuses are sent one at a time, each with the counts of that moment, so an old one never replaces a newer one.
  */

@@ -178,6 +178,8 @@ function sentText(bytes: Buffer, at: number, kind: number, isOwn: boolean): Effe
     const content = httpText(Buffer.from(message.content)).replace(CALL_NUMBER, "N");
     return { name: `http ${receiver.split("/").at(-1)!}`, content };
   }
+  // The address has the number of the task's ask, which any earlier send changes.
+  if (servedByNode(bytes, at) === "progress") return { name: "ask for progress", content: "" };
   const isPart = message.performative === "part" && message.inReplyTo !== undefined;
   if (kind !== EFFECT_REPLY && !isPart) {
     const name = `${kind === EFFECT_SEND ? "send" : "ask"} ${receiver}`;

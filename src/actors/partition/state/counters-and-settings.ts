@@ -8,8 +8,6 @@ import type { QuotaRefusal } from "./quota-use.ts";
 /** Estimated memory of an actor without its data, and of each of its timers, asks, messages and values without their bytes. */
 export const ACTOR_BYTES = 1536;
 export const ITEM_BYTES = 160;
-/** The same for a task, with its ask and its place in the queue. */
-export const TASK_BYTES = 768;
 
 /** Derived from the log entries. Used for status, metrics and checkpoint timing. */
 export class PartitionCounters {

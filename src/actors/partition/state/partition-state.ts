@@ -56,7 +56,7 @@ import type { MessageQueue } from "./message-queue.ts";
 import type { NamespaceRules, NamespacesControl } from "./namespace-rules.ts";
 import { FLAG_RETRIED, isAwaited, PendingMessage } from "./pending-message.ts";
 import { ImagePacks } from "./image-packs.ts";
-import type { PendingTask } from "./pending-task.ts";
+import { memoryOf, type PendingTask } from "./pending-task.ts";
 import { Outbox } from "./outbox.ts";
 import { PartialContents } from "./partial-contents.ts";
 import { dropPages } from "./paged-mail.ts";
@@ -78,7 +78,6 @@ import {
   ITEM_BYTES,
   LocalSettings,
   PartitionCounters,
-  TASK_BYTES,
 } from "./counters-and-settings.ts";
 
 /**
@@ -514,7 +513,7 @@ export class PartitionState {
   addTask(ask: PendingAsk, task: PendingTask): void {
     ask.task = task;
     ask.actor.agent.openBytes += task.envelope.length;
-    this.counters.grownBytes += TASK_BYTES + task.envelope.length;
+    this.counters.grownBytes += memoryOf(task);
     this.local.tasks?.added(ask);
   }
 
@@ -538,7 +537,7 @@ export class PartitionState {
     ask.actor.asks.delete(ask.number);
     if (ask.task !== undefined) {
       ask.actor.agent.openBytes -= ask.task.envelope.length;
-      this.counters.grownBytes -= TASK_BYTES + ask.task.envelope.length;
+      this.counters.grownBytes -= memoryOf(ask.task);
       this.local.tasks?.ended(ask);
     }
     if (ask.request === undefined) return;

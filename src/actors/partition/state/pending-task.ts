@@ -1,5 +1,8 @@
 /** The logged state of a task, and the control entries that change it. ../tasks/ has the work of the partition's owner. */
 import type { BinaryReader, BinaryWriter } from "../../message/binary.ts";
+import type { PartitionState } from "./partition-state.ts";
+
+const TASK_BYTES = 768;
 
 /** Identifies a claim: one request of a program for tasks. */
 export interface Claim {
@@ -10,7 +13,7 @@ export interface Claim {
 }
 
 /** Times are on the `servedMs` clock. */
-export interface TaskAttempt extends Claim {
+export interface RunningAttempt extends Claim {
   readonly startedMs: number;
   readonly leaseMs: number;
 }
@@ -26,7 +29,7 @@ export interface PendingTask {
   /** The task's ask. */
   readonly envelope: Buffer;
   readonly createdMs: number;
-  attempt: TaskAttempt | undefined;
+  attempt: RunningAttempt | undefined;
   /** Set when an attempt has failed. `isInDoubt` says that one of them was cut off, and so may have taken effect. */
   failures:
     | {
@@ -43,7 +46,7 @@ export interface PendingTask {
 
 /** Changes the tasks whose asks have these numbers. `queue` has the form `namespace/name`. */
 export type TaskControl = { readonly queue: string; readonly asks: readonly number[] } & (
-  | { readonly kind: "task-start"; readonly attempt: TaskAttempt }
+  | { readonly kind: "task-start"; readonly attempt: RunningAttempt }
   /** Undoes a start whose task has not reached the program. */
   | { readonly kind: "task-release" }
   | { readonly kind: "task-retry"; readonly failures: NonNullable<PendingTask["failures"]> }
@@ -61,16 +64,28 @@ export function newTask(envelope: Buffer, createdMs: number): PendingTask {
   };
 }
 
+/** Estimates the bytes of a task, with its ask and its place in the queue. */
+export function memoryOf({ envelope, progress, failures }: PendingTask): number {
+  return (
+    TASK_BYTES +
+    envelope.length +
+    (progress?.base64.length ?? 0) +
+    (failures?.lastError.length ?? 0)
+  );
+}
+
 export function applyTaskControl(
-  asks: ReadonlyMap<number, { readonly task?: PendingTask | undefined }>,
+  { asks, counters }: Pick<PartitionState, "asks" | "counters">,
   control: TaskControl,
 ): void {
   for (const number of control.asks) {
     const task = asks.get(number)?.task;
     if (task === undefined) continue;
+    counters.grownBytes -= memoryOf(task);
     if (control.kind === "task-progress") task.progress = control.progress;
     else task.attempt = control.kind === "task-start" ? control.attempt : undefined;
     if (control.kind === "task-retry") task.failures = control.failures;
+    counters.grownBytes += memoryOf(task);
   }
 }
 

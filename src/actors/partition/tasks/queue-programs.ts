@@ -5,7 +5,7 @@
  * a **census**, which lists the running attempts in all partitions.
  */
 import { maxOf, minOf, sum } from "../../../base/collections/long-lists.ts";
-import type { ProgramAnswer, ProgramAttempts, ProgramStatus, QueueShare } from "./task-protocol.ts";
+import type { ProgramAnswer, ProgramAttempts, ProgramStatus, QueueInfo } from "./task-protocol.ts";
 
 /** Time without a status after which a program no longer counts as serving. Its slots stay in use for as long as its leases. */
 const SERVING_MS = 10_000;
@@ -20,7 +20,7 @@ interface HomeQueue {
   hasCensus: boolean;
 }
 
-type Served = Pick<QueueShare, "programs" | "slots" | "queueSlots">;
+type Served = Pick<QueueInfo, "programs" | "slots" | "queueSlots">;
 
 export class QueuePrograms {
   readonly #queues = new Map<string, HomeQueue>();

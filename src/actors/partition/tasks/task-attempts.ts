@@ -3,11 +3,11 @@
  *
  * Owns their leases. Renewals are not logged, so each lease begins again when the partition is opened.
  * 1. Only a report with the lease of the running attempt counts, and only the first final one.
- * 2. A report is answered when its effects are durable.
+ * 2. Progress and final reports are answered when they are durable.
  */
 import { asBuffer } from "../../../base/bytes.ts";
 import { LOG_WARN } from "../../contract/watch.ts";
-import { retryDelayOf } from "../../message/task-options.ts";
+import { retryDelayOf } from "../../message/task-rules.ts";
 import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import { shortReason } from "../state/availability.ts";
@@ -67,7 +67,7 @@ export class TaskAttempts {
   #cutOff(queued: QueuedTask, nowMs: number): void {
     const why =
       timeoutAtMs(queued) <= nowMs
-        ? `took longer than its timeout of ${queued.options.attemptTimeoutMs} ms`
+        ? `took longer than its timeout of ${queued.rules.attemptTimeoutMs} ms`
         : `was lost: the program ${queued.task.attempt!.program} has stopped, or has not renewed its lease`;
     this.#failed(queued, why, true);
   }
@@ -91,7 +91,10 @@ export class TaskAttempts {
       if (!queued.isEnding) this.#take(queued, request.stream, report);
       return true;
     });
-    frames.whenSpace(0, written);
+    // Renewals change nothing that is logged. But an ended lease must not be reported before its end is durable.
+    const isRenewal = areValid.every((isValid, i) => isValid && !changesTask(request.reports[i]!));
+    if (isRenewal) answer(areValid);
+    else frames.whenSpace(0, written);
   }
 
   #attemptOf(
@@ -127,7 +130,11 @@ export class TaskAttempts {
 
   #end(queued: QueuedTask, end: AttemptEnd): void {
     queued.isEnding = true;
-    if (end.kind === "succeeded") this.#tasks.succeed(queued, end);
+    const { messageBytesMax: max } = queued.ask.actor.revision.manifest.limits;
+    if (end.kind === "succeeded" && end.content.length > max) {
+      const size = `${end.content.length} bytes, and the agent's spec.limits.messageBytesMax is ${max}`;
+      this.#tasks.fail(queued, "TASK_REJECTED", `has run, but its result has ${size}`);
+    } else if (end.kind === "succeeded") this.#tasks.succeed(queued, end);
     else if (end.kind === "released")
       this.#requeue(queued, { kind: "task-release", ...namesOf(queued.queue, [queued]) });
     else if (end.kind === "rejected")
@@ -138,12 +145,12 @@ export class TaskAttempts {
 
   /** `why` continues a sentence about the attempt. */
   #failed(queued: QueuedTask, why: string, isCutOff: boolean): void {
-    const { ask, task, queue, options } = queued;
+    const { ask, task, queue, rules } = queued;
     const { clock, ports } = this.#host;
     const count = (task.failures?.count ?? 0) + 1;
     const isInDoubt = isCutOff || task.failures?.isInDoubt === true;
     queued.isEnding = true;
-    if (count >= options.attemptsMax) {
+    if (count >= rules.attemptsMax) {
       const code = isInDoubt ? "OUTCOME_UNKNOWN" : "TASK_FAILED";
       const earlier =
         isInDoubt && !isCutOff ? "may have taken effect in an earlier attempt, and " : "";
@@ -153,7 +160,7 @@ export class TaskAttempts {
     const lastError = shortReason(why);
     const line = `a task in the queue ${queue.name} will be retried: attempt ${count} ${lastError}`;
     ports.logError(ask.actor.address, line, LOG_WARN);
-    const retryAtMs = clock.servedMs() + retryDelayOf(options, count);
+    const retryAtMs = clock.servedMs() + retryDelayOf(rules, count);
     const failures = { count, lastError, isInDoubt, retryAtMs };
     this.#requeue(queued, { kind: "task-retry", ...namesOf(queue, [queued]), failures });
   }
@@ -167,7 +174,7 @@ export class TaskAttempts {
       this.#tasks.write(control);
       queued.isEnding = false;
       queued.onWritten = undefined;
-      if (onWritten === undefined) this.#tasks.watches.wake(queue.name, "stopped", 1);
+      if (onWritten === undefined) this.#tasks.polls.wake(queue.name, "stopped", 1);
       for (const written of onWritten ?? []) written();
       this.#tasks.enqueue(queued);
     });
@@ -185,6 +192,10 @@ export class TaskAttempts {
   }
 }
 
-function timeoutAtMs({ task, options }: QueuedTask): number {
-  return task.attempt!.startedMs + options.attemptTimeoutMs;
+function changesTask({ end, progress }: LeaseReport): boolean {
+  return end !== undefined || progress !== undefined;
+}
+
+function timeoutAtMs({ task, rules }: QueuedTask): number {
+  return task.attempt!.startedMs + rules.attemptTimeoutMs;
 }

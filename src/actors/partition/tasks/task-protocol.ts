@@ -1,20 +1,20 @@
 /** The queries by which the node of a task program works with the partitions. All need cluster version 12. A `queue` has the form `namespace/name`. */
 import type { Claim, TaskProgress } from "../state/pending-task.ts";
 
-/** The longest time for which a partition holds a `task-watch`. It is below the timeout of calls between nodes. */
-export const WATCH_MS = 10_000;
+/** The longest time for which a partition holds a `task-poll`. It is below the timeout of calls between nodes. */
+export const POLL_MS = 10_000;
 export const CLAIM_TASKS_MAX = 1000;
 
 interface OfQueue {
   readonly queue: string;
 }
 
-export interface TaskWatch extends OfQueue {
+export interface TaskPoll extends OfQueue {
   /** Waits for a task that can start, or for an attempt that ends without a report of its program. */
   readonly until: "ready" | "stopped";
 }
 
-/** A repeat gets the tasks of the first request. */
+/** A retry gets the tasks of the first request. With `tasksMax` 0, it starts none if the first has not. */
 export interface TaskClaim extends OfQueue, Claim {
   readonly tasksMax: number;
   readonly leaseMs: number;
@@ -92,8 +92,8 @@ export type ProgramAnswer =
   /** `free` is negative if more slots are in use than the limit allows. */
   | { readonly kind: "limited"; readonly free: number };
 
-/** A queue, as far as one partition knows it. Only its home partition has the programs. */
-export interface QueueShare extends OfQueue {
+/** A queue. In the answer of one partition, only the home partition has the programs. */
+export interface QueueInfo extends OfQueue {
   readonly waiting: number;
   readonly running: number;
   readonly oldestWaitingMs: number;
@@ -110,12 +110,22 @@ export interface ListedTask extends TaskFacts {
   readonly lastError: string;
 }
 
+export const TASK_QUERIES: ReadonlySet<string> = new Set<keyof TaskReads | keyof TaskCommands>([
+  "task-poll",
+  "task-census",
+  "queues",
+  "tasks",
+  "task-claim",
+  "task-reports",
+  "task-program",
+]);
+
 export interface TaskReads {
-  /** Answers with the number of tasks that can start, or with 1 if an attempt has stopped. The answer is 0 after WATCH_MS. */
-  "task-watch": [TaskWatch, number];
+  /** Answers with the number of tasks that can start, or with 1 if an attempt has stopped. The answer is 0 after POLL_MS. */
+  "task-poll": [TaskPoll, number];
   /** Has one item for each running attempt. */
   "task-census": [OfQueue, ProgramAttempts[]];
-  queues: [unknown, QueueShare[] | undefined];
+  queues: [unknown, QueueInfo[] | undefined];
   /** The oldest tasks of a queue. */
   tasks: [OfQueue & { readonly max: number }, ListedTask[]];
 }

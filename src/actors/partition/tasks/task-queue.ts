@@ -1,5 +1,5 @@
 /** The tasks of one queue in one partition, as its owner keeps them in memory. Actors take turns, and the tasks of one actor start in their order. */
-import type { TaskOptions } from "../../message/task-options.ts";
+import type { TaskRules } from "../../message/task-rules.ts";
 import type { Actor, PendingAsk } from "../state/actor.ts";
 import type { Claim, PendingTask } from "../state/pending-task.ts";
 
@@ -7,7 +7,9 @@ export interface QueuedTask {
   readonly ask: PendingAsk;
   readonly task: PendingTask;
   readonly queue: TaskQueue;
-  readonly options: TaskOptions;
+  readonly rules: TaskRules;
+  /** Set if the idempotency key does not derive from the message id. */
+  readonly ownKey: string | undefined;
   /** The end of the running attempt's lease, on the `servedMs` clock, and the newest stream that has renewed it. */
   leaseUntilMs: number;
   stream: number;

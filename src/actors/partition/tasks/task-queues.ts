@@ -7,12 +7,17 @@
  */
 import { MinHeap } from "../../../base/collections/heap.ts";
 import { Queue } from "../../../base/collections/queue.ts";
+import type { ErrorCode } from "../../../base/errors.ts";
 import { SOURCE_SYSTEM } from "../../../storage/frame-codec.ts";
 import { FLAG_REPLY } from "../../message/envelope-codes.ts";
-import { encodeEnvelope, receiverOf } from "../../message/envelope.ts";
-import { isFromBefore, isMarkedAsOld } from "../../message/old-work.ts";
+import { encodeEnvelope, idOf, receiverOf } from "../../message/envelope.ts";
 import { PROGRESS_ADDRESS, PROGRESS_HEADER } from "../../message/task-headers.ts";
-import { queueNameOf, taskOptionsOf, taskRefusal } from "../../message/task-options.ts";
+import {
+  queueNameOf,
+  repeatsOldServer,
+  taskRefusal,
+  taskRulesOf,
+} from "../../message/task-rules.ts";
 import { encodeControl } from "../control.ts";
 import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
 import type { PartitionProcessor } from "../processor.ts";
@@ -21,21 +26,22 @@ import { unavailabilityOf } from "../state/availability.ts";
 import { applyTaskControl, type TaskControl } from "../state/pending-task.ts";
 import { QueuePrograms } from "./queue-programs.ts";
 import { TaskAttempts } from "./task-attempts.ts";
-import type { ClaimAnswer, TaskClaim, TaskContent, TaskWatch } from "./task-protocol.ts";
+import type { ClaimAnswer, TaskClaim, TaskContent, TaskPoll } from "./task-protocol.ts";
 import { type QueuedTask, TaskQueue } from "./task-queue.ts";
 import { claimedOf } from "./task-views.ts";
-import { TaskWatches } from "./task-watches.ts";
+import { TaskPolls } from "./task-polls.ts";
 
 /** Size at which a claim takes no further task. */
 const CLAIM_BYTES = 1024 * 1024;
 /** Space for the number of an ask in an entry. */
 const ASK_BYTES = 20;
+const NOT_LOGGED = "the task may have run: its agent became ephemeral, and the node was restarted";
 
 export class TaskQueues {
   /** By name, in the form `namespace/name`. A queue without tasks is removed. */
   readonly queues = new Map<string, TaskQueue>();
   readonly byAsk = new Map<number, QueuedTask>();
-  readonly watches = new TaskWatches();
+  readonly polls = new TaskPolls();
   readonly programs = new QueuePrograms();
   readonly attempts: TaskAttempts;
   readonly #host: PartitionProcessor;
@@ -54,18 +60,20 @@ export class TaskQueues {
   resume(): void {
     const { asks, local } = this.#host.state;
     local.tasks = this;
-    for (const ask of asks.values()) if (ask.task !== undefined) this.added(ask);
+    for (const ask of asks.values()) {
+      if (ask.task === undefined) continue;
+      // The task is from before its agent became ephemeral, so the log lacks its later attempts.
+      if (ask.actor.agent.isEphemeral) this.#refuse(ask, "OUTCOME_UNKNOWN", NOT_LOGGED);
+      else this.added(ask);
+    }
   }
 
   added(ask: PendingAsk): void {
     const task = ask.task!;
-    const [name, options] = [queueNameOf(task.envelope), taskOptionsOf(task.envelope)];
-    const refusal = taskRefusal(name, options);
+    const [name, rules] = [queueNameOf(task.envelope), taskRulesOf(task.envelope)];
+    const refusal = taskRefusal(name, rules);
     if (refusal !== undefined) {
-      const { failures } = this.#host.mail;
-      this.#jobs.push(() => {
-        if (this.#isOpen(ask)) failures.failAsk(ask.actor, ask.number, "INVALID_ARGUMENT", refusal);
-      });
+      this.#refuse(ask, "INVALID_ARGUMENT", refusal);
       return;
     }
     const queue = this.queues.getOrInsertComputed(
@@ -73,7 +81,13 @@ export class TaskQueues {
       (key) => new TaskQueue(key),
     );
     const live = { leaseUntilMs: 0, stream: 0, isEnding: false, onWritten: undefined };
-    const queued = { ask, task, queue, options, ...live };
+    // The message ids of an ephemeral actor are not logged, and are used again in a later epoch.
+    const { isEphemeral } = ask.actor.agent;
+    const unloggedKey = isEphemeral
+      ? `${idOf(task.envelope)}-e${this.#host.frames.epoch}`
+      : undefined;
+    const ownKey = rules.idempotencyKey ?? unloggedKey;
+    const queued = { ask, task, queue, rules, ownKey, ...live };
     queue.all.add(queued);
     this.byAsk.set(ask.number, queued);
     if (task.attempt === undefined) this.enqueue(queued);
@@ -81,12 +95,19 @@ export class TaskQueues {
     if (task.watcher !== undefined) this.watched(ask);
   }
 
+  /** Fails a task that is in no queue. */
+  #refuse(ask: PendingAsk, code: ErrorCode, reason: string): void {
+    this.#jobs.push(() => {
+      if (this.#isOpen(ask)) this.#host.mail.failures.failAsk(ask.actor, ask.number, code, reason);
+    });
+  }
+
   ended(ask: PendingAsk): void {
     const queued = this.byAsk.get(ask.number);
     if (queued === undefined) return;
     const { queue, onWritten } = queued;
     if (queue.running.has(queued) && onWritten === undefined)
-      this.watches.wake(queue.name, "stopped", 1);
+      this.polls.wake(queue.name, "stopped", 1);
     this.byAsk.delete(ask.number);
     this.#parked.delete(queued);
     queue.remove(queued);
@@ -127,22 +148,22 @@ export class TaskQueues {
       return;
     }
     queue.makeReady(queued);
-    if (!this.#host.oldWork.isPaused) this.watches.wake(queue.name, "ready", queue.ready);
+    if (!this.#host.oldWork.isPaused) this.polls.wake(queue.name, "ready", queue.ready);
   }
 
   /** Called when the pause after a restore may have ended. */
   pauseEnded(): void {
     for (const { name } of this.queues.values()) {
       const ready = this.#readyIn(name);
-      if (ready > 0) this.watches.wake(name, "ready", ready);
+      if (ready > 0) this.polls.wake(name, "ready", ready);
     }
   }
 
   /** On the `servedMs` clock. */
   get nextTickMs(): number {
-    const { watches, attempts } = this;
+    const { polls, attempts } = this;
     if (this.#jobs.length > 0) return 0;
-    return Math.min(this.#retries.minKey, watches.nextTickMs, attempts.nextTickMs);
+    return Math.min(this.#retries.minKey, polls.nextTickMs, attempts.nextTickMs);
   }
 
   tick(nowMs: number): void {
@@ -152,13 +173,13 @@ export class TaskQueues {
       if (queued !== undefined) this.enqueue(queued);
     }
     this.attempts.tick(nowMs);
-    this.watches.tick(nowMs);
+    this.polls.tick(nowMs);
   }
 
-  watch(watch: TaskWatch, answer: (count: number) => void): void {
-    const ready = watch.until === "ready" ? this.#readyIn(watch.queue) : 0;
+  poll(poll: TaskPoll, answer: (count: number) => void): void {
+    const ready = poll.until === "ready" ? this.#readyIn(poll.queue) : 0;
     if (ready > 0) answer(ready);
-    else this.watches.add(watch, this.#host.clock.servedMs(), answer);
+    else this.polls.add(poll, this.#host.clock.servedMs(), answer);
   }
 
   #readyIn(queue: string): number {
@@ -171,7 +192,7 @@ export class TaskQueues {
       const queue = this.queues.get(claim.queue);
       const started = queue && (queue.claimedBy(claim) ?? this.#start(queue, claim));
       const nowMs = clock.servedMs();
-      const tasks = Array.from(started ?? [], (each) => claimedOf(each, frames.epoch, nowMs));
+      const tasks = Array.from(started ?? [], (each) => claimedOf(each, nowMs));
       const respond = (): void => answer({ tasks, ready: this.#readyIn(claim.queue) });
       if (tasks.length === 0) respond();
       else frames.afterCommit(respond);
@@ -179,7 +200,7 @@ export class TaskQueues {
   }
 
   #start(queue: TaskQueue, { tasksMax, program, stream, claim, leaseMs }: TaskClaim): QueuedTask[] {
-    if (this.#readyIn(queue.name) === 0) return [];
+    if (tasksMax === 0 || this.#readyIn(queue.name) === 0) return [];
     const tasks: QueuedTask[] = [];
     let bytes = 0;
     for (const queued of queue.takeReady()) {
@@ -200,19 +221,10 @@ export class TaskQueues {
       this.#parked.add(queued);
       return false;
     }
-    if (!this.#repeatsOldServer(queued)) return true;
+    if (!repeatsOldServer(this.#host.ports.afterRestore(), queued.task.envelope)) return true;
     const reason = "was not started: the server was restored, and the old one may have run it";
     this.#jobs.push(() => this.fail(queued, "OUTCOME_UNKNOWN", reason));
     return false;
-  }
-
-  /** Whether the server before a restore may have run the task, and either a retry is forbidden or the program could not detect it. */
-  #repeatsOldServer({ task: { envelope }, options }: QueuedTask): boolean {
-    const restore = this.#host.ports.afterRestore();
-    if (restore === undefined || restore.resumed?.repeatsCalls === true) return false;
-    const hasSameId = isFromBefore(restore, envelope, 0);
-    if (!hasSameId && !isMarkedAsOld(envelope, 0)) return false;
-    return options.attemptsMax === 1 || (!hasSameId && options.idempotencyKey === undefined);
   }
 
   /** Logs and applies an entry, for which the open frame must have space. The tasks of ephemeral actors are not in the log. */
@@ -220,7 +232,7 @@ export class TaskQueues {
     const { state, frames } = this.#host;
     const asks = control.asks.filter((ask) => !state.asks.get(ask)!.actor.agent.isEphemeral);
     if (asks.length > 0) frames.writer.control(encodeControl({ ...control, asks }));
-    applyTaskControl(state.asks, control);
+    applyTaskControl(state, control);
   }
 
   /** Answers a task's ask with a result. */
@@ -229,7 +241,7 @@ export class TaskQueues {
   }
 
   /** Answers a task's ask with a failure. `reason` continues a sentence about the task. */
-  fail({ ask, task }: QueuedTask, code: string, reason: string): void {
+  fail({ ask, task }: QueuedTask, code: ErrorCode, reason: string): void {
     if (!this.#isOpen(ask)) return;
     const text = `the task in the queue ${queueNameOf(task.envelope)} ${reason}`;
     this.#host.mail.failures.failAsk(ask.actor, ask.number, code, text);

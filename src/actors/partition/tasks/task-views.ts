@@ -5,27 +5,24 @@ import type {
   ClaimedTask,
   ListedTask,
   ProgramAttempts,
-  QueueShare,
+  QueueInfo,
   TaskFacts,
 } from "./task-protocol.ts";
 import type { QueuedTask } from "./task-queue.ts";
 
-function factsOf({ ask, task, options }: QueuedTask, epoch: number): TaskFacts {
-  const messageId = idOf(task.envelope);
-  // The message ids of an ephemeral actor are not logged, and are used again in a later epoch.
-  const unloggedKey = ask.actor.agent.isEphemeral ? `${messageId}-e${epoch}` : undefined;
-  const ownKey = options.idempotencyKey ?? unloggedKey;
-  return { messageId, ownKey, failures: task.failures?.count ?? 0, progress: task.progress };
+function factsOf({ task, ownKey }: QueuedTask): TaskFacts {
+  const { envelope, failures, progress } = task;
+  return { messageId: idOf(envelope), ownKey, failures: failures?.count ?? 0, progress };
 }
 
-export function claimedOf(queued: QueuedTask, epoch: number, nowMs: number): ClaimedTask {
-  const { ask, task, options } = queued;
-  const endMs = Math.min(ask.deadlineMs, task.attempt!.startedMs + options.attemptTimeoutMs);
+export function claimedOf(queued: QueuedTask, nowMs: number): ClaimedTask {
+  const { ask, task, rules } = queued;
+  const endMs = Math.min(ask.deadlineMs, task.attempt!.startedMs + rules.attemptTimeoutMs);
   const { envelope } = task;
-  return { ...factsOf(queued, epoch), ask: ask.number, envelope, timeoutMs: endMs - nowMs };
+  return { ...factsOf(queued), ask: ask.number, envelope, timeoutMs: endMs - nowMs };
 }
 
-export function queueShares({ tasks, clock }: PartitionProcessor): QueueShare[] {
+export function queuesOf({ tasks, clock }: PartitionProcessor): QueueInfo[] {
   const nowMs = clock.servedMs();
   const served = tasks.programs.served(nowMs);
   return Array.from(new Set([...tasks.queues.keys(), ...served.keys()]), (name) => {
@@ -43,14 +40,14 @@ export function queueShares({ tasks, clock }: PartitionProcessor): QueueShare[] 
 }
 
 export function oldestTasks(
-  { tasks, clock, frames }: PartitionProcessor,
+  { tasks, clock }: PartitionProcessor,
   { queue, max }: { readonly queue: string; readonly max: number },
 ): ListedTask[] {
   const nowMs = clock.servedMs();
   return Array.from(tasks.queues.get(queue)?.all.values().take(max) ?? [], (queued) => {
     const { createdMs, attempt, failures } = queued.task;
     return {
-      ...factsOf(queued, frames.epoch),
+      ...factsOf(queued),
       sender: queued.ask.actor.address,
       ageMs: nowMs - createdMs,
       program: attempt?.program,

@@ -108,7 +108,7 @@ export interface ServeTasksRequest {
   slots: number;
   /** Tasks that all programs of the queue run at once. 0 sets no limit. If programs differ, the lowest limit counts. */
   queueSlots: number;
-  /** Time without a renewal after which an attempt counts as lost, 1 s to 1 day. 0 means 30 s. */
+  /** Time without a renewal after which an attempt counts as lost, 1 s to 1 day. 0 means 30 s, or 5 s after the stream has broken. */
   leaseMs: number;
   /**
    * Renews leases. Lists those whose final report has not been written on this stream, and must be complete in the first
@@ -118,6 +118,8 @@ export interface ServeTasksRequest {
   reports: TaskReport[];
   /** Asks for no further tasks on this stream. */
   draining: boolean;
+  /** Ends the stream. The node puts the tasks without a final report back into the queue, and does not count their attempts. */
+  done: boolean;
 }
 
 export interface TaskReport {
@@ -137,7 +139,7 @@ export interface ServeTasksResponse {
   renewed: string[];
   /** Leases that have ended: their task was cancelled, or their time is over. */
   stop: string[];
-  /** Leases whose final report is durable. */
+  /** Leases whose final report came in time. The end of their attempt is durable. */
   accepted: string[];
   /** Leases that had ended before their final report arrived. A report that is written again may have been accepted before. */
   refused: string[];
@@ -233,6 +235,7 @@ function createBaseServeTasksRequest(): ServeTasksRequest {
     held: [],
     reports: [],
     draining: false,
+    done: false,
   };
 }
 
@@ -267,6 +270,9 @@ export const ServeTasksRequest: MessageFns<ServeTasksRequest> = {
     }
     if (message.draining !== false) {
       writer.uint32(80).bool(message.draining);
+    }
+    if (message.done !== false) {
+      writer.uint32(88).bool(message.done);
     }
     return writer;
   },
@@ -364,6 +370,14 @@ export const ServeTasksRequest: MessageFns<ServeTasksRequest> = {
             message.draining = reader.bool();
             continue;
           }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.done = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -391,6 +405,7 @@ export const ServeTasksRequest: MessageFns<ServeTasksRequest> = {
     message.held = object.held?.map((e) => e) || [];
     message.reports = object.reports?.map((e) => TaskReport.fromPartial(e)) || [];
     message.draining = object.draining ?? false;
+    message.done = object.done ?? false;
     return message;
   },
 };
@@ -1426,7 +1441,7 @@ export const TaskServiceService = {
    *   `held`, until its final report. A program that has been silent for three heartbeats gets no tasks.
    * - answers each lease in `held` with `renewed` or `stop`, and each final report with `accepted` or `refused`. An answer
    *   can take long while a partition moves. It also sends `stop` unasked.
-   * - ends the leases after at most 5 s if the stream breaks, unless the program opens another one.
+   * - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
    * - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
    *   its rights. It takes no compression.
    *
@@ -1440,8 +1455,8 @@ export const TaskServiceService = {
    * 4. opens another stream, to any node, when the stream ends or has brought no response for half of `lease_ms`. It
    *    ignores the old stream from then on, and writes the unanswered final reports again. It gives up only if the error
    *    is neither retryable nor one of the connection, and a new token does not help.
-   * 5. stops by setting `draining`, and closes its side when all final reports are answered. It starts no task after
-   *    that. The node puts such tasks back into the queue, and does not count the attempt.
+   * 5. stops by setting `draining`. When all final reports are answered, it sends `done` and closes its side, and starts no
+   *    further task.
    */
   serveTasks: {
     path: "/caxton.v1.TaskService/ServeTasks" as const,
@@ -1486,7 +1501,7 @@ export interface TaskServiceServer extends UntypedServiceImplementation {
    *   `held`, until its final report. A program that has been silent for three heartbeats gets no tasks.
    * - answers each lease in `held` with `renewed` or `stop`, and each final report with `accepted` or `refused`. An answer
    *   can take long while a partition moves. It also sends `stop` unasked.
-   * - ends the leases after at most 5 s if the stream breaks, unless the program opens another one.
+   * - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
    * - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
    *   its rights. It takes no compression.
    *
@@ -1500,8 +1515,8 @@ export interface TaskServiceServer extends UntypedServiceImplementation {
    * 4. opens another stream, to any node, when the stream ends or has brought no response for half of `lease_ms`. It
    *    ignores the old stream from then on, and writes the unanswered final reports again. It gives up only if the error
    *    is neither retryable nor one of the connection, and a new token does not help.
-   * 5. stops by setting `draining`, and closes its side when all final reports are answered. It starts no task after
-   *    that. The node puts such tasks back into the queue, and does not count the attempt.
+   * 5. stops by setting `draining`. When all final reports are answered, it sends `done` and closes its side, and starts no
+   *    further task.
    */
   serveTasks: handleBidiStreamingCall<ServeTasksRequest, ServeTasksResponse>;
   /** Lists the queues that have tasks or programs. */
@@ -1522,7 +1537,7 @@ export interface TaskServiceClient extends Client {
    *   `held`, until its final report. A program that has been silent for three heartbeats gets no tasks.
    * - answers each lease in `held` with `renewed` or `stop`, and each final report with `accepted` or `refused`. An answer
    *   can take long while a partition moves. It also sends `stop` unasked.
-   * - ends the leases after at most 5 s if the stream breaks, unless the program opens another one.
+   * - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
    * - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
    *   its rights. It takes no compression.
    *
@@ -1536,8 +1551,8 @@ export interface TaskServiceClient extends Client {
    * 4. opens another stream, to any node, when the stream ends or has brought no response for half of `lease_ms`. It
    *    ignores the old stream from then on, and writes the unanswered final reports again. It gives up only if the error
    *    is neither retryable nor one of the connection, and a new token does not help.
-   * 5. stops by setting `draining`, and closes its side when all final reports are answered. It starts no task after
-   *    that. The node puts such tasks back into the queue, and does not count the attempt.
+   * 5. stops by setting `draining`. When all final reports are answered, it sends `done` and closes its side, and starts no
+   *    further task.
    */
   serveTasks(): ClientDuplexStream<ServeTasksRequest, ServeTasksResponse>;
   serveTasks(options: Partial<CallOptions>): ClientDuplexStream<ServeTasksRequest, ServeTasksResponse>;

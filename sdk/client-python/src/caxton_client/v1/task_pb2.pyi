@@ -22,7 +22,7 @@ TASK_REPORT_KIND_REJECTED: TaskReportKind
 TASK_REPORT_KIND_INTERRUPTED: TaskReportKind
 
 class ServeTasksRequest(_message.Message):
-    __slots__ = ("namespace", "queue", "program", "stream", "slots", "queue_slots", "lease_ms", "held", "reports", "draining")
+    __slots__ = ("namespace", "queue", "program", "stream", "slots", "queue_slots", "lease_ms", "held", "reports", "draining", "done")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     PROGRAM_FIELD_NUMBER: _ClassVar[int]
@@ -33,6 +33,7 @@ class ServeTasksRequest(_message.Message):
     HELD_FIELD_NUMBER: _ClassVar[int]
     REPORTS_FIELD_NUMBER: _ClassVar[int]
     DRAINING_FIELD_NUMBER: _ClassVar[int]
+    DONE_FIELD_NUMBER: _ClassVar[int]
     namespace: str
     queue: str
     program: str
@@ -43,7 +44,8 @@ class ServeTasksRequest(_message.Message):
     held: _containers.RepeatedScalarFieldContainer[str]
     reports: _containers.RepeatedCompositeFieldContainer[TaskReport]
     draining: bool
-    def __init__(self, namespace: _Optional[str] = ..., queue: _Optional[str] = ..., program: _Optional[str] = ..., stream: _Optional[int] = ..., slots: _Optional[int] = ..., queue_slots: _Optional[int] = ..., lease_ms: _Optional[int] = ..., held: _Optional[_Iterable[str]] = ..., reports: _Optional[_Iterable[_Union[TaskReport, _Mapping]]] = ..., draining: bool = ...) -> None: ...
+    done: bool
+    def __init__(self, namespace: _Optional[str] = ..., queue: _Optional[str] = ..., program: _Optional[str] = ..., stream: _Optional[int] = ..., slots: _Optional[int] = ..., queue_slots: _Optional[int] = ..., lease_ms: _Optional[int] = ..., held: _Optional[_Iterable[str]] = ..., reports: _Optional[_Iterable[_Union[TaskReport, _Mapping]]] = ..., draining: bool = ..., done: bool = ...) -> None: ...
 
 class TaskReport(_message.Message):
     __slots__ = ("lease", "kind", "content_type", "content", "error")

@@ -1,5 +1,6 @@
-/** Reads the queue and the options of a task from its ask (see task-headers.ts). */
+/** Reads the queue and the rules of a task from its ask (see task-headers.ts). */
 import { findHeader, receiverOf } from "./envelope.ts";
+import { type AfterRestore, isFromBefore, isMarkedAsOld } from "./old-work.ts";
 import { TASK_ADDRESS, TASK_HEADERS } from "./task-headers.ts";
 
 export const QUEUE_NAME = /^[A-Za-z0-9][\w.-]{0,62}$/;
@@ -9,7 +10,7 @@ export const QUEUE_NAME_RULE =
 const KEY_LENGTH_MAX = 256;
 const RETRY_DELAY_MS_MAX = 60_000;
 
-export interface TaskOptions {
+export interface TaskRules {
   readonly attemptsMax: number;
   readonly attemptTimeoutMs: number;
   /** Delay before the second attempt. */
@@ -24,7 +25,7 @@ export function queueNameOf(envelope: Buffer): string {
   return receiverOf(envelope).slice(TASK_ADDRESS.length);
 }
 
-export function taskOptionsOf(envelope: Buffer): TaskOptions {
+export function taskRulesOf(envelope: Buffer): TaskRules {
   const numberOf = (name: keyof typeof DEFAULTS): number => {
     const text = findHeader(envelope, 0, TASK_HEADERS[name]);
     return text === undefined ? DEFAULTS[name] : Number(text.trim() || NaN);
@@ -38,7 +39,7 @@ export function taskOptionsOf(envelope: Buffer): TaskOptions {
 }
 
 /** Returns why a task can't be run, or undefined if it can. */
-export function taskRefusal(queue: string, options: TaskOptions): string | undefined {
+export function taskRefusal(queue: string, options: TaskRules): string | undefined {
   const { attemptsMax, attemptTimeoutMs, retryDelayMs, idempotencyKey: key } = options;
   if (!QUEUE_NAME.test(queue)) return `the queue's name ${QUEUE_NAME_RULE}`;
   if (!(attemptsMax >= 1 && attemptsMax === Math.floor(attemptsMax)))
@@ -51,8 +52,17 @@ export function taskRefusal(queue: string, options: TaskOptions): string | undef
   return undefined;
 }
 
+/** Whether the server before a restore may have run the task, and either a retry is forbidden or the program could not detect it. */
+export function repeatsOldServer(restore: AfterRestore | undefined, envelope: Buffer): boolean {
+  if (restore === undefined || restore.resumed?.repeatsCalls === true) return false;
+  const hasSameId = isFromBefore(restore, envelope, 0);
+  if (!hasSameId && !isMarkedAsOld(envelope, 0)) return false;
+  const { attemptsMax, idempotencyKey } = taskRulesOf(envelope);
+  return attemptsMax === 1 || (!hasSameId && idempotencyKey === undefined);
+}
+
 /** Returns the delay after a number of failed attempts. It doubles, up to a minute or the first delay. */
-export function retryDelayOf({ retryDelayMs }: TaskOptions, failures: number): number {
+export function retryDelayOf({ retryDelayMs }: TaskRules, failures: number): number {
   const grownMs = retryDelayMs * 2 ** Math.min(failures - 1, 32);
   return Math.min(grownMs, Math.max(retryDelayMs, RETRY_DELAY_MS_MAX));
 }
