@@ -248,3 +248,10 @@ export const peer = {
     describe: "folder for downloaded packages",
   },
 } as const;
+
+export const tasks = {
+  ...peer,
+  seconds: { type: "number", default: 10, describe: "duration of each measurement" },
+  waiting: { type: "number", default: 100_000, describe: "tasks in a queue that nobody serves" },
+  waitingActors: { type: "number", default: 10_000, describe: "actors that share these tasks" },
+} as const;

@@ -7,6 +7,7 @@ import { COMMON_OPTIONS, scenario } from "./harness/scenario.ts";
 import { access } from "./scenarios/access.ts";
 import { activate } from "./scenarios/activate.ts";
 import { clients } from "./scenarios/clients.ts";
+import { tasks } from "./scenarios/tasks.ts";
 import { cancellation } from "./scenarios/cancellation.ts";
 import { clusterThroughput } from "./scenarios/cluster-throughput.ts";
 import { density } from "./scenarios/density.ts";
@@ -106,6 +107,7 @@ const SCENARIOS = [
     cancellation,
     "shared",
   ),
+  scenario("tasks", "tasks in outside programs, beside DBOS", flags.tasks, tasks, "shared"),
   scenario(
     "cluster-throughput",
     "processor time of messages on one, two and three nodes",

@@ -1,9 +1,18 @@
+import { percentile } from "./percentile.ts";
+
 /** A call whose duration is measured. */
 export type Call = () => Promise<unknown>;
 
 export interface Load {
   readonly samplesMs: number[];
   readonly perSecond: number;
+}
+
+export type LoadFigures = Record<"per_second" | "p50_ms" | "p99_ms", number>;
+
+export function figuresOf({ samplesMs, perSecond }: Load): LoadFigures {
+  const [p50, p99] = [percentile(samplesMs, 0.5), percentile(samplesMs, 0.99)];
+  return { per_second: perSecond, p50_ms: p50, p99_ms: p99 };
 }
 
 export async function inTurn(calls: number, call: Call): Promise<number[]> {

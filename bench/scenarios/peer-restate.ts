@@ -12,7 +12,7 @@ import { atOnce, type Call } from "../harness/latency.ts";
 import { percentile } from "../harness/percentile.ts";
 import type { Report } from "../harness/report.ts";
 import { withRestateCounters } from "../harness/restate-counters.ts";
-import { restatePackages, SDK_VERSION, SERVER_VERSION } from "../harness/restate-packages.ts";
+import { peerPackages, PEERS } from "../harness/peer-packages.ts";
 import type { PeerOptions, ScenarioOptions } from "./options.ts";
 
 /** Numbers of concurrent asks. Each number gets its own measurement. */
@@ -41,7 +41,7 @@ export interface CounterFigures {
 
 export async function peerRestate(options: PeerOptions): Promise<Omit<Report, "scenario">> {
   const { directory, cache, say } = options;
-  const packages = await restatePackages(cache, say);
+  const packages = await peerPackages("restate", cache, say);
   say("Caxton");
   const caxton = await withCaxtonCounters(join(directory, "caxton"), (server) =>
     measureCounters(server, options),
@@ -66,7 +66,7 @@ export async function peerRestate(options: PeerOptions): Promise<Omit<Report, "s
       server_pinned_to_one_core: "no: both have all cores",
       caxton: caxton.configuration,
       restate: restate.configuration,
-      restate_version: `server ${SERVER_VERSION}, SDK ${SDK_VERSION}`,
+      restate_version: `server ${Object.values(PEERS.restate).join(", SDK ")}`,
     },
   };
 }

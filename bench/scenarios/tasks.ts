@@ -1,0 +1,145 @@
+/**
+ * Compares tasks with the queues of DBOS on PostgreSQL. Callers submit a small job and wait for its durable result, and check it. The
+ * two systems run one after the other, on all cores. Caxton is also measured while many tasks wait in another queue.
+ */
+import { join } from "node:path";
+import { freePorts } from "../harness/loopback.ts";
+import { withChild } from "../harness/child.ts";
+import { atOnce, type Call, figuresOf, type LoadFigures } from "../harness/latency.ts";
+import { peerPackages, PEERS } from "../harness/peer-packages.ts";
+import { allCores } from "../harness/pinning.ts";
+import { Postgres } from "../harness/postgres.ts";
+import type { Report } from "../harness/report.ts";
+import { type RunningNode, withNode } from "../harness/running-node.ts";
+import { countReaches } from "../harness/turns.ts";
+import { deployTypeScript } from "../harness/wire.ts";
+import type { PeerOptions } from "./options.ts";
+
+const BENCH = join(import.meta.dirname, "..");
+/** Numbers of concurrent callers. */
+const LANES = [1, 64, 512] as const;
+const WARM_UP_SHARE = 0.5;
+const SENDS_AT_ONCE = 500;
+
+export interface TasksOptions extends PeerOptions {
+  readonly waiting: number;
+  readonly waitingActors: number;
+}
+
+type Measure = (lanes: number, seconds: number) => Promise<LoadFigures>;
+type Figures = Record<string, number>;
+
+export async function tasks(options: TasksOptions): Promise<Omit<Report, "scenario">> {
+  const { directory, cache, say } = options;
+  const packages = await peerPackages("dbos", cache, say);
+  const caxton = await withNode(join(directory, "caxton"), [], (node) =>
+    measureCaxton(node, options),
+  );
+  const postgres = new Postgres(directory, (await freePorts(1))[0]!, ["shared_buffers=1GB"]);
+  await postgres.start();
+  const dbos = await withChild(
+    [join(BENCH, "dbos/main.ts"), packages, postgres.url],
+    (child) => {
+      const measure: Measure = async (lanes, seconds) =>
+        JSON.parse(await child.ask(`${lanes} ${seconds}`)) as LoadFigures;
+      return atLanes("dbos", LANES, measure, options);
+    },
+    allCores,
+  ).finally(() => postgres.kill());
+  const figures = { ...caxton, ...dbos };
+  const ratio = (name: string, a = "caxton", b = "dbos"): number =>
+    figures[`${a}_${name}`]! / figures[`${b}_${name}`]!;
+  return {
+    figures,
+    ratios: {
+      tasks_of_dbos: ratio("per_second_best"),
+      ...Object.fromEntries(LANES.map((n) => [`p50_to_dbos_at_${n}`, ratio(`p50_ms_at_${n}`)])),
+      tasks_beside_backlog: ratio("per_second_best", "backlog", "before"),
+      ask_p99_beside_backlog: ratio("p99_ms_at_1", "backlog_ask", "before_ask"),
+    },
+    environment: {
+      dbos: `SDK ${PEERS.dbos["@dbos-inc/dbos-sdk"]} on PostgreSQL ${postgres.version}`,
+    },
+  };
+}
+
+async function measureCaxton(node: RunningNode, options: TasksOptions): Promise<Figures> {
+  const { client, wire } = node;
+  await deployTypeScript(wire, join(BENCH, "agents/tasks-ts"));
+  let last = 0;
+  const loadOf =
+    (queue?: string): Measure =>
+    async (lanes, seconds) => {
+      const calls = Array.from({ length: lanes }, (_, lane): Call => {
+        return async () => {
+          const n = ++last;
+          const sum = (await client.ask(`default/tasks/${lane}`, { queue, numbers: [n] })).json();
+          if (sum !== (queue === undefined ? 0 : 2 * n)) throw new Error(`a wrong result for ${n}`);
+        };
+      });
+      return figuresOf(await atOnce(seconds, calls));
+    };
+  const neighbours = async (name: string): Promise<Figures> => ({
+    ...(await atLanes(name, [LANES[1]], loadOf("double"), options)),
+    ...(await atLanes(`${name}_ask`, [1], loadOf(), options)),
+  });
+  return serving(node, "double", async () => {
+    const alone = await atLanes("caxton", LANES, loadOf("double"), options);
+    const before = await neighbours("before");
+    await fillBacklog(node, options);
+    const beside = await neighbours("backlog");
+    return { ...alone, ...before, ...beside, ...(await drainBacklog(node, options)) };
+  });
+}
+
+function serving<T>({ server }: RunningNode, queue: string, work: () => Promise<T>): Promise<T> {
+  const args = [server.endpoint, `default/${queue}`, String(LANES.at(-1))];
+  return withChild([join(BENCH, "task-program/main.ts"), ...args], work, allCores);
+}
+
+async function backlogOf({ client }: RunningNode): Promise<number> {
+  const { queues } = await client.tasks.listQueues({});
+  const { waiting = 0, running = 0 } = queues.find(({ name }) => name === "backlog") ?? {};
+  return waiting + running;
+}
+
+async function fillBacklog(node: RunningNode, options: TasksOptions): Promise<void> {
+  const { waiting, waitingActors, say } = options;
+  say(`queueing ${waiting} tasks of ${waitingActors} actors`);
+  const numbers = Array.from({ length: waiting / waitingActors }, (_, n) => n);
+  for (let from = 0; from < waitingActors; from += SENDS_AT_ONCE) {
+    const length = Math.min(SENDS_AT_ONCE, waitingActors - from);
+    const send = (_: unknown, i: number): Promise<unknown> =>
+      node.client.send(`default/tasks/waits-${from + i}`, { queue: "backlog", numbers });
+    await Promise.all(Array.from({ length }, send));
+  }
+  await countReaches(() => backlogOf(node), waiting, "tasks wait");
+}
+
+async function drainBacklog(node: RunningNode, { waiting, say }: TasksOptions): Promise<Figures> {
+  say("running the waiting tasks");
+  return serving(node, "backlog", async () => {
+    const startMs = performance.now();
+    await countReaches(async () => waiting - (await backlogOf(node)), waiting, "tasks have run");
+    return { drained_per_second: waiting / ((performance.now() - startMs) / 1000) };
+  });
+}
+
+async function atLanes(
+  name: string,
+  levels: readonly number[],
+  measure: Measure,
+  { seconds, say }: TasksOptions,
+): Promise<Figures> {
+  const figures: Figures = { [`${name}_per_second_best`]: 0 };
+  for (const lanes of levels) {
+    say(`${name}: ${lanes} at a time`);
+    await measure(lanes, seconds * WARM_UP_SHARE);
+    const measured = await measure(lanes, seconds);
+    for (const [key, value] of Object.entries(measured))
+      figures[`${name}_${key}_at_${lanes}`] = value;
+    const best = `${name}_per_second_best`;
+    figures[best] = Math.max(figures[best]!, measured.per_second);
+  }
+  return figures;
+}
