@@ -49,6 +49,7 @@ test.for([
   "docs/agents/assemblyscript.md",
   "docs/agents/streaming.md",
   "docs/agents/cancellation.md",
+  "docs/agents/tasks.md",
   ...WITH_CURL,
 ])("%s does what it says", { timeout: DOCUMENT_TIMEOUT_MS }, async (document, { skip }) => {
   skip(!hasCurl && WITH_CURL.includes(document), "this machine has no curl");

@@ -1,0 +1,129 @@
+/** Agents on three nodes make transfers in PostgreSQL through tasks. */
+import { type ChildProcess, spawn } from "node:child_process";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import pg from "pg";
+import { expect, onTestFinished, test } from "vitest";
+import { Postgres } from "../../bench/harness/postgres.ts";
+import { connect } from "../../sdk/client-ts/index.ts";
+import { TestCluster } from "../support/cluster.ts";
+import { reservePort } from "../support/ports.ts";
+import { TaskAgent } from "../support/task-agent.ts";
+import { until } from "../support/until.ts";
+import { REPEATING, spreadOver } from "./clients.ts";
+
+const IDS = ["a", "b", "c"];
+const [ACTORS, ORDERS, TRANSFERS] = [20, 25, 20];
+const TOTAL = ACTORS * ORDERS * TRANSFERS;
+
+async function startCluster() {
+  const cluster = await TestCluster.start(IDS);
+  onTestFinished(() => cluster.dispose());
+  const endpoints = IDS.map((id) => cluster.node(id).server.endpoint);
+  const client = connect({ endpoint: endpoints, ...REPEATING });
+  onTestFinished(() => client.close());
+  const agent = new TaskAgent({ client }, "typescript");
+  await agent.deploy();
+  await spreadOver(client, IDS);
+  return { cluster, endpoints, client, agent };
+}
+
+test("a takeover repeats no running task, and keeps a queue's limit", async () => {
+  const { cluster, endpoints, agent } = await startCluster();
+  const gate = Promise.withResolvers<string>();
+  let [running, most] = [0, 0];
+  const handler = async () => {
+    most = Math.max(most, ++running);
+    await gate.promise;
+    running--;
+  };
+  const programs = [endpoints, endpoints.toReversed()].map((endpoint) => {
+    const client = connect({ endpoint, inOrder: true });
+    onTestFinished(() => client.close());
+    return agent.serve("moved", handler, { slots: 40, queueSlots: 12 }, client);
+  });
+  const keys = Array.from({ length: 24 }, (_, i) => `k${i}`);
+  for (const key of keys) await agent.send({ queue: "moved", attemptsMax: 1 }, key);
+  await until(() => running === 12);
+  // Each partition moves, and so does the queue's home. Both programs lose their node.
+  await cluster.kill("a");
+  await cluster.add("d");
+  await cluster.stop("c", "SIGTERM").then((directory) => rmSync(directory, { recursive: true }));
+  await until(async () => (await agent.queue("moved"))?.programs === 2);
+  expect(await agent.queue("moved")).toMatchObject({ running: 12, waiting: 12 });
+  gate.resolve("");
+  for (const key of keys) expect(await agent.outcomes(key)).toMatchObject([{ result: "" }]);
+  expect([most, programs.flatMap(({ attempts }) => attempts).length]).toEqual([12, 24]);
+});
+
+test(`${TOTAL} transfers take effect once while nodes, programs and the database are killed`, async () => {
+  const directory = mkdtempSync(join(tmpdir(), "caxton-transfers-"));
+  const postgres = new Postgres(directory, await reservePort());
+  onTestFinished(() => postgres.kill().then(() => rmSync(directory, { recursive: true })));
+  const [{ cluster, endpoints, client, agent }] = await Promise.all([
+    startCluster(),
+    postgres.start(),
+  ]);
+  const query = async (text: string) => {
+    const db = new pg.Client(postgres.url);
+    await db.connect();
+    return (await db.query<Record<string, string>>(text).finally(() => db.end())).rows;
+  };
+  await query("CREATE TABLE receipts (key text PRIMARY KEY)");
+  await query("CREATE TABLE entries (transfer int, account int, cents int)");
+  const startProgram = (): ChildProcess => {
+    const main = join(import.meta.dirname, "transfers/main.ts");
+    const child = spawn(process.execPath, [main, postgres.url, ...endpoints], { stdio: "inherit" });
+    onTestFinished(() => void child.kill("SIGKILL"));
+    return child;
+  };
+  const programs = [startProgram(), startProgram()];
+
+  const confirmed: number[] = [];
+  let faultsDone = 0;
+  const work = async (actor: number): Promise<void> => {
+    for (let order = 0; order < ORDERS; order++) {
+      // Leaves work for the later faults.
+      await until(() => faultsDone >= Math.floor(order / 3) - 1);
+      const first = (actor * ORDERS + order) * TRANSFERS;
+      const inputs = Array.from({ length: TRANSFERS }, (_, i) => ({
+        id: first + i,
+        from: actor,
+        to: i,
+      }));
+      const rules = { attemptsMax: 1000, retryDelayMs: 100 };
+      const reply = await client.ask(agent.address(`${actor}`), {
+        queue: "transfers",
+        inputs,
+        ...rules,
+      });
+      expect(reply.json()).toMatchObject(inputs.map(({ id }) => ({ result: String(id) })));
+      for (const { id } of inputs) confirmed.push(id);
+    }
+  };
+  const killProgram = (): void => {
+    programs.shift()!.kill("SIGKILL");
+    programs.push(startProgram());
+  };
+  const killDatabase = (): Promise<void> => postgres.kill().then(() => postgres.start());
+  const faults = [
+    ...[killProgram, () => cluster.kill("a"), killDatabase],
+    ...[killProgram, () => cluster.add("d"), () => cluster.kill("b"), killDatabase, killProgram],
+  ];
+  const disturb = async (): Promise<void> => {
+    for (const [i, fault] of faults.entries()) {
+      await until(() => confirmed.length >= ((i + 1) * TOTAL) / (faults.length + 4));
+      await fault();
+      faultsDone++;
+    }
+  };
+  await Promise.all([disturb(), ...Array.from({ length: ACTORS }, (_, actor) => work(actor))]);
+
+  expect(confirmed).toHaveLength(TOTAL);
+  const counts = "count(*) AS entries, count(DISTINCT transfer) AS transfers, sum(cents) AS cents";
+  expect(await query(`SELECT ${counts} FROM entries`)).toEqual([
+    { entries: String(2 * TOTAL), transfers: String(TOTAL), cents: "0" },
+  ]);
+  expect(await agent.queue("transfers")).toMatchObject({ waiting: 0, running: 0 });
+}, 300_000);
