@@ -13,6 +13,7 @@ export async function onMessage(message, ctx) {
   if (word.includes("fail")) throw new Error(mark("exception"));
   if (word === "ask") return ctx.ask(rest, "fail").catch(({ code, message }) => code + " " + message);
   if (word === "fetch") return (await (await fetch(rest)).text()).length;
+  if (word === "task") return ctx.task("bank", "", { retryDelayMs: 3600000 });
   if (word === "wait") {
     const { path, message: settled } = ctx.event("go", { timeoutMs: 600000 });
     ctx.state.put("event", path);
@@ -88,7 +89,7 @@ const WITHOUT_CONTENTS = `
   GetStatus ListNodes GetConfig ReloadConfig GetPause ResumeServer GetBackupStatus GetAdvice GetVersion GetCluster DrainNode UndrainNode
   RemoveNode TransferLeadership CreateToken CreateUserToken ListTokens RevokeToken SetSecret ListSecrets RemoveSecret GetCaller
   CheckPermission CreateGrant ListGrants RevokeGrant SetRole ListRoles DeleteRole SetNamespace GetNamespace ListNamespaces DeleteNamespace
-  ListIssuers ListAuditRecords VerifyAudit RevertActor ForkActor CancelMessage`;
+  ListIssuers ListAuditRecords VerifyAudit RevertActor ForkActor CancelMessage ServeTasks ListQueues`;
 
 export const CONTENTS_ROWS: Readonly<Record<string, ContentsRow>> = {
   ...Object.fromEntries(WITHOUT_CONTENTS.match(/\w+/g)!.map((name) => [name, { marks: "" }])),
@@ -150,6 +151,7 @@ export const CONTENTS_ROWS: Readonly<Record<string, ContentsRow>> = {
   },
   ExportActor: { marks: "message reply state", requests: [{ address: "pay/ledger/fetching" }] },
   ListDeadLetters: { marks: "exception message" },
+  ListTasks: { marks: "exception message" },
   ListFlags: { marks: "flag" },
   SetFlag: { marks: "" },
   RemoveFlag: { marks: "flag" },

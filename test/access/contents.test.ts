@@ -93,6 +93,15 @@ beforeAll(async () => {
   const { entry } = await admin.state.getState({ address: "pay/ledger/waiting", key: "event" });
   eventPath = Buffer.from(entry!.value).toString();
 
+  const program = admin.serve("pay/bank", (task) => {
+    task.progress("MARK-message");
+    throw new Error("MARK-exception");
+  });
+  await admin.send("pay/ledger/paying", "task");
+  const bank = { namespace: "pay", queue: "bank" };
+  await until(async () => Boolean((await admin.tasks.listTasks(bank)).tasks[0]?.lastError));
+  await program.stop();
+
   // A deployment tries no pinned actor, so this one fails later.
   await admin.ask("pay/stuck/main", "a");
   await deploy("pay/stuck", FAILING_MIGRATION, { upgrade: { existingActors: "pin" } });

@@ -24,6 +24,7 @@ const schedule = { ...selected, name: "yearly" };
 const flag = { ...selected, name: "prompt" };
 const message = { message: { receiver: ACTOR } };
 const grant = { subject: "group:pay", role: "nothing", scope: "pay" };
+const queue = { namespace: "pay", queue: "bank" };
 const node = { node: "absent" };
 
 async function deadLetter(admin: CaxtonClient): Promise<JsonObject> {
@@ -131,6 +132,12 @@ export const rowsFor = (isCluster: boolean): Readonly<Record<string, Row>> => {
     SetFlag: { needs: "agents.deploy", request: { ...flag, variant: "long" } },
     RemoveFlag: { needs: "agents.deploy", request: flag },
     GetFlagReport: { needs: "agents.view", request: flag },
+    ServeTasks: {
+      needs: "tasks.serve",
+      request: { ...queue, program: "p", stream: 1, slots: 1, draining: true },
+    },
+    ListQueues: { needs: "agents.view", isFiltered: true },
+    ListTasks: { needs: "contents.read", request: queue },
     GetTree: { needs: "agents.view", isFiltered: true },
     GetStatus: { needs: "login" },
     ListNodes: { needs: "server.view" },

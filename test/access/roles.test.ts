@@ -174,6 +174,22 @@ test("a caller cancels only its own messages, also ahead of them", async () => {
   expect((await owner.ask(later.receiver, "hi", { id: later.id })).text).toBe("for owner");
 });
 
+describe("a task runner", () => {
+  test("serves the queues of its namespace until its token is revoked, and does nothing else", async () => {
+    const runner = await callers.as("bank", "task-runner", "pay");
+    expect(await codeOf(runner.serve("shop/bank", () => "").ready)).toBe(DENIED.code);
+    expect(await codeOf(runner.send("pay/ledger/main", "a"))).toBe(DENIED.code);
+    const bank = { namespace: "pay", queue: "bank" };
+    expect(await codeOf(runner.tasks.listTasks(bank))).toBe(DENIED.code);
+    const program = runner.serve("pay/bank", () => "");
+    await program.ready;
+    const queuesOf = async ({ tasks }: CaxtonClient) => (await tasks.listQueues({})).queues;
+    expect([await queuesOf(admin), await queuesOf(shop)]).toMatchObject([[{ name: "bank" }], []]);
+    await admin.tokens.revokeToken({ name: "bank" });
+    expect(await codeOf(program.closed)).toBe("UNAUTHENTICATED");
+  });
+});
+
 test("a viewer gets no contents, and a reader does", async () => {
   await admin.ask("pay/ledger/failing", `fail ${PRIVATE}`).catch(() => undefined);
   const seenBy = async ({ agents, deadLetters }: CaxtonClient) =>

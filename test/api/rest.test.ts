@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { readHttpRules } from "../../src/api/rest/schema.ts";
 import { Router } from "../../src/api/rest/router.ts";
 import openApi from "../../src/gen/openapi.json" with { type: "json" };
+import { RawProgram } from "../support/raw-program.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";
 import { fixtureModule, manifest } from "../support/wire.ts";
 import { testManagementPaths } from "./rest-management.ts";
@@ -176,6 +177,14 @@ describe("the paths", () => {
     expect(json).toEqual({ outcome: "not-found" });
     const asked = await call("POST", "/api/v1/messages:ask", { ...message, content: "x" });
     expect(asked).toMatchObject({ status: 409, json: { code: "MESSAGE_CANCELLED" } });
+  });
+
+  test("list queues and their tasks", async () => {
+    const program = new RawProgram(server.endpoint, { queue: "idle", slots: 3 });
+    const queues = async () => (await call("GET", "/api/v1/queues?namespace=default")).json;
+    await expect.poll(queues).toMatchObject({ queues: [{ name: "idle", programs: 1, slots: 3 }] });
+    expect((await call("GET", "/api/v1/queues/default/idle/tasks")).json).toEqual({ tasks: [] });
+    program.write({ done: true });
   });
 
   test("trace a message", async () => {

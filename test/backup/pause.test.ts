@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import { connect } from "../../sdk/client-ts/index.ts";
+import { connect, type Task } from "../../sdk/client-ts/index.ts";
 import { systemClock } from "../../src/base/clock.ts";
 import { AgentKernel } from "../support/agent-kernel.ts";
 import { runCommand } from "../support/command-line.ts";
@@ -38,7 +38,7 @@ afterAll(() => {
 const keysOf = (path: string): unknown[] =>
   seen.filter((each) => each.path === path).map(({ key }) => key);
 
-/** Each word of a message is a step: a path to call, a sleep, or another actor that does the rest. */
+/** Each word of a message is a step: a path to call, a task, a sleep, or another actor that does the rest. */
 const program = (): string => `
 const outcomes = [];
 export async function onMessage(message, ctx) {
@@ -49,6 +49,11 @@ export async function onMessage(message, ctx) {
   for (const [i, step] of steps.entries()) {
     if (step.startsWith("pay/")) return void ctx.send("default/" + step, steps.slice(i + 1).join(" "));
     if (step === "publish") return void ctx.emit("steps", steps.slice(i + 1).join(" "));
+    if (step.startsWith("task")) {
+      const options = { "task-once": { attemptsMax: 1 }, "task-keyed": { idempotencyKey: "order-2" } }[step];
+      outcomes.push(await ctx.task("bank", step, options).then(({ text }) => text, ({ code }) => code));
+      continue;
+    }
     if (!step.startsWith("/")) { await ctx.sleep(Number(step)); continue; }
     const headers = step.endsWith("own") ? { "idempotency-key": "order-1" } : {};
     const post = { method: "POST", headers, body: "x".repeat(step.endsWith("long") ? 5000 : 1) };
@@ -70,6 +75,16 @@ async function start(name: string): Promise<ServerProcess> {
   const server = await startServerProcess({ directory: join(folder, name), sets: SETS });
   onTestFinished(() => server.dispose());
   return server;
+}
+
+/** Serves the tasks of the agent, and returns their keys so far. */
+async function serve({ endpoint }: ServerProcess): Promise<string[]> {
+  const client = connect({ endpoint });
+  onTestFinished(() => client.close());
+  const keys: string[] = [];
+  const pay = ({ idempotencyKey }: Task) => (keys.push(idempotencyKey), "paid");
+  await client.serve("default/bank", pay, { onWarning: () => undefined }).ready;
+  return keys;
 }
 
 async function caxton({ endpoint }: ServerProcess, ...args: string[]): Promise<string> {
@@ -136,15 +151,18 @@ test("a restored server waits for the operator, and repeats no call that the ser
     open: "/mail/open /mail/next",
     sameKey: "/charge/open",
     timer: "1 /charge/timer /charge/own /mail/read 1 /mail/long",
+    tasks: "task task-keyed task",
+    once: "task-once",
     chain: "1 pay/b pay/c pay/d pay/end /mail/chain",
   };
   for (const [key, steps] of Object.entries(work)) await send(old, key, steps);
-  const keys = ["open", "sameKey", "timer", "end", "new"];
+  const keys = ["open", "sameKey", "timer", "tasks", "once", "end", "new"];
+  const oldTasks = await serve(old);
   await outcomes(old, keys);
   await backUp(old, "cut");
-  expect(seen).toEqual([]);
+  expect([seen, oldTasks]).toEqual([[], []]);
   await caxton(old, "backup", "resume");
-  await expect.poll(() => seen.length, POLL).toBe(8);
+  await expect.poll(() => [seen.length, oldTasks.length], POLL).toEqual([8, 4]);
   await old.dispose();
 
   let server = await startRestored("cut", "restored", "--paused");
@@ -152,13 +170,15 @@ test("a restored server waits for the operator, and repeats no call that the ser
   await outcomes(server, keys);
   await server.kill("SIGKILL");
   server = await start("restored");
+  const tasks = await serve(server);
   expect(server.lines.join()).toContain("paused timers, schedules, HTTP calls and events");
   expect(await caxton(server, "node", "status")).toContain("caxton backup resume");
   const metrics = await fetch(`http://127.0.0.1:${server.httpPort}/metrics`);
   expect(await metrics.text()).toContain("caxton_paused 1");
   await outcomes(server, keys);
   const waiting = await caxton(server, "backup", "resume", "--dry-run");
-  expect(waiting).toMatch(/default\/pay +0 +2 +0 +3 +2\n/);
+  expect(waiting).toMatch(/default\/pay +0 +2 +0 +5 +3\n/);
+  expect(waiting).toContain("default/pay/once: task bank");
   expect(waiting).toContain(`default/pay/open: POST ${url}/mail/open`);
   expect((await post(server, "backup/pause:resume", { stoppedAtMs: 1 })).status).toBe(400);
   for (const [why, ...args] of [
@@ -171,7 +191,7 @@ test("a restored server waits for the operator, and repeats no call that the ser
     expect(stderr).toContain(why);
     expect([code === 0, stdout]).toEqual([false, ""]);
   }
-  expect(seen).toHaveLength(8);
+  expect([seen.length, tasks.length]).toEqual([8, 0]);
 
   expect(await caxton(server, "backup", "resume")).toContain("Resumed. Until");
   await expect.poll(() => outcomes(server, ["end"]), POLL).not.toEqual({ end: "" });
@@ -182,9 +202,12 @@ test("a restored server waits for the operator, and repeats no call that the ser
       open: "OUTCOME_UNKNOWN,OUTCOME_UNKNOWN",
       sameKey: "200",
       timer: "OUTCOME_UNKNOWN,200,200,OUTCOME_UNKNOWN",
+      tasks: "paid,paid,OUTCOME_UNKNOWN",
+      once: "OUTCOME_UNKNOWN",
       end: "OUTCOME_UNKNOWN",
       new: "200",
     });
+  expect(oldTasks).toEqual(expect.arrayContaining(tasks));
   await send(server, "later", "1 pay/b pay/c /mail/later");
   await expect.poll(() => seen.length, POLL).toBe(13);
   const [key, repeated] = keysOf("/charge/open");

@@ -28,7 +28,7 @@ export const hasKnownTurns = (key: string): boolean => !key.startsWith(`${ROOM}-
 /**
  * The list is in a variable and in the key-value state. Reading the latter wakes no actor. An item `KEY:REST` is passed on to
  * that actor. A flaky item fails after an `await` when the actor gets it for the first time. An endless item is added when it is
- * cancelled.
+ * cancelled. A task's item is added as its program returns it.
  */
 export const sourceOf = (version: number): string => `
 const items = [];
@@ -55,6 +55,9 @@ export async function onMessage(message, ctx) {
       await ctx.sleep(0);
       await add(item, ctx);
     }
+  } else if (item.startsWith("task")) {
+    const result = await ctx.task("items", padded(item), { idempotencyKey: item });
+    await add(result.text.trimEnd(), ctx);
   } else if (item !== "") await add(item, ctx);
   if (message.headers["x-item"] === undefined) return padded(item, JSON.stringify(items));
   const left = [...items];

@@ -40,6 +40,8 @@ export type Operation =
   | { kind: "destroy"; key: string }
   /** Cancels a running message, which adds its item as compensation. While the agent is suspended, cancels the oldest waiting one. */
   | { kind: "cancel"; key: string }
+  /** Adds an item as the result of a task. The operation `during` comes while the task waits for a program. */
+  | { kind: "task"; key: string; during?: Operation | undefined }
   | { kind: "rollback"; restores: boolean }
   | { kind: "quota"; isSet: boolean }
   /** While set, new messages and their replies are logged in parts. */
@@ -66,6 +68,15 @@ export function operationsOf(seed: number, length: number): Operation[] {
   const limits = (): Limits => pick(Object.keys(LIMITS) as Limits[]);
   const deploy: Operation = { kind: "deploy" };
   const rollback = (): Operation => ({ kind: "rollback", restores: toss() });
+  const task = (actor: string): Operation => {
+    const during = pick<Operation | undefined>([
+      undefined,
+      { kind: "kill", keys: [], node: random.below(3), limits: limits() },
+      { kind: "delete", key: actor },
+      { kind: pick(["split", "restore"] as const) },
+    ]);
+    return { kind: "task", key: actor, during };
+  };
   const messages: Feature = () => [
     { kind: pick(["ask", "send"] as const), key: key(), isFlaky: toss() },
   ];
@@ -80,6 +91,7 @@ export function operationsOf(seed: number, length: number): Operation[] {
     () => [random.chance(0.8) ? { kind: "destroy", key: key() } : { kind: "expire" }],
     () => [{ kind: "split" }],
     () => [{ kind: "cancel", key: key() }],
+    () => [task(key())],
     () => (toss() ? [pick([deploy, rollback()])] : [deploy, ...some(random.below(3)), rollback()]),
     () => [
       { kind: "rollout" },

@@ -159,6 +159,8 @@ class Run {
         return this.#destroy(operation.key);
       case "cancel":
         return this.#model.isSuspended ? this.#cancelWaiting() : this.#cancel(operation.key);
+      case "task":
+        return this.#task(operation.key, operation.during);
       case "expire":
         return this.#expire();
       case "split":
@@ -253,6 +255,35 @@ class Run {
     const { outcome } = await messages.cancelMessage({ receiver: address, id: item.item });
     expect(outcome).toBe(CancelOutcome.STOPPING);
     accept(this.#model, item);
+  }
+
+  async #task(key: string, during: Operation | undefined): Promise<void> {
+    const item = this.#item(key, false, "task");
+    if (!(await this.#isAdmitted(key, this.#sendOne(item)))) return;
+    actorOf(this.#model, key);
+    const open = async (): Promise<string[]> => {
+      const { tasks } = await this.#client.tasks.listTasks({
+        namespace: "default",
+        queue: "items",
+      });
+      return tasks.map(({ idempotencyKey }) => idempotencyKey);
+    };
+    await expectSoon(open, [item.item], this.#waitMsMax);
+    if (during?.kind === "restore") await this.#backUp();
+    if (during !== undefined) await this.#apply(during);
+    // A later restore would bring the task back.
+    if (during?.kind === "restore") this.#backup = undefined;
+    const ran: string[] = [];
+    const program = this.#client.serve("default/items", ({ idempotencyKey, text }) => {
+      ran.push(idempotencyKey);
+      return text;
+    });
+    await program.ready;
+    await expectSoon(open, [], this.#waitMsMax);
+    await program.stop();
+    const isKept = during?.kind !== "delete";
+    expect(ran).toEqual(isKept ? [item.item] : []);
+    if (isKept) accept(this.#model, item);
   }
 
   async #cancelWaiting(): Promise<void> {

@@ -10,12 +10,14 @@ import { askKeeper, deployKeeper, type KeeperMemory } from "./keeper.ts";
 import { command, deadLettersOf, moduleOf, startNode, temporaryDirectory } from "./nodes.ts";
 import { beginLongContent, expectVersion10, fillVersion10, VERSION_10_SETS } from "./version-10.ts";
 import { fillVersion11, VERSION_11_SETS } from "./version-11.ts";
+import { fillVersion12 } from "./version-12.ts";
 import { fillVersion8, VERSION_8_SETS } from "./version-8.ts";
 import {
   CHECKPOINT_11,
   CHECKPOINT_12,
   CHECKPOINT_13,
   CHECKPOINT_14,
+  CHECKPOINT_15,
   launcherOf,
   OLDEST,
   OTHER_FORMATS,
@@ -135,6 +137,7 @@ test.for(CASES)(
     const earlier = await startNode({ ...options, launcher, sets: earlierSets });
     const expectVersion8 = isVersion8 ? await fillVersion8(earlier) : undefined;
     const expectVersion11 = isVersion11 ? await fillVersion11(earlier) : undefined;
+    const expectVersion12 = commit === CHECKPOINT_15 ? await fillVersion12(earlier) : undefined;
     if (isVersion10) await fillVersion10(earlier);
     const before = await fill(earlier.wire, launcher);
     if (isVersion10) await beginLongContent(earlier);
@@ -147,6 +150,7 @@ test.for(CASES)(
     await expectVersion8?.(upgraded);
     if (isVersion10) await expectVersion10(upgraded);
     await expectVersion11?.(upgraded);
+    await expectVersion12?.(upgraded);
     // The next replays have turns of both versions.
     await upgraded.server.kill("SIGKILL");
     expect(await keepers((await startNode(options)).wire, "show")).toEqual(memories);

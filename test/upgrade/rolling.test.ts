@@ -6,9 +6,12 @@ import { CLUSTER_VERSION } from "../../src/base/cluster-version.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { runCommand } from "../support/command-line.ts";
 import { digestOf, MIB, PASSER } from "../support/large-contents.ts";
+import { RawProgram } from "../support/raw-program.ts";
 import { LAUNCHER } from "../support/server.ts";
+import { TaskAgent } from "../support/task-agent.ts";
 import { bytes, manifest, refusal } from "../support/wire.ts";
 import { askKeeper, deployKeeper } from "./keeper.ts";
+import { clientOf } from "./nodes.ts";
 import { launcherOf, PREVIOUS, PREVIOUS_CLUSTER_VERSION } from "./versions.ts";
 
 const NODES = ["a", "b", "c"];
@@ -57,6 +60,8 @@ test("nodes of two versions take partitions over from each other, and callers no
     await Promise.all([restart().finally(() => (isOver = true)), ...callers]);
   };
 
+  const taskAgent = (): TaskAgent =>
+    new TaskAgent({ client: clientOf(cluster.node("a")) }, "typescript");
   const deployPasser = (comment: string): Promise<unknown> =>
     wireOf("a").deployTypeScript(manifest("passer"), { "index.ts": `${PASSER} // ${comment}` });
   const large = {
@@ -76,6 +81,11 @@ test("nodes of two versions take partitions over from each other, and callers no
   const cancel = (wire = wireOf("a")) =>
     wire.call(wire.messages.cancelMessage.bind(wire.messages), absent);
   await expect(cancel()).rejects.toThrow(/Cancelling a message/);
+  const program = () => new RawProgram(cluster.node("a").server.endpoint, { queue: "q" });
+  expect((await program().ended)?.details).toMatch(/Serving a queue/);
+  const early = taskAgent();
+  await early.deploy();
+  expect(await early.run({ queue: "q" }, "early")).toMatchObject({ code: "X" });
   // Nodes of the previous version must continue with all that the new node has written. This also undoes the upgrade.
   await replace("b", "SIGTERM", LAUNCHER);
   await replace("a", "SIGKILL", previous);
@@ -90,6 +100,9 @@ test("nodes of two versions take partitions over from each other, and callers no
   await replace("c", "SIGTERM", LAUNCHER);
   await expect.poll(clusterVersion).toBe(CLUSTER_VERSION);
   await cancel();
+  const [outcome, served] = [taskAgent().run({ queue: "q" }), program()];
+  await served.succeed((await served.task()).lease, "done");
+  expect(await outcome).toMatchObject({ result: "done" });
   await deployPasser("upgraded");
   await wireOf("a").ask(large);
   // The partitions of this node continue from the new formats.
