@@ -1,4 +1,5 @@
 /** Reads the queue and the rules of a task from its ask (see task-headers.ts). */
+import { plainAddress } from "./address.ts";
 import { findHeader, receiverOf } from "./envelope.ts";
 import { type AfterRestore, isFromBefore, isMarkedAsOld } from "./old-work.ts";
 import { TASK_ADDRESS, TASK_HEADERS } from "./task-headers.ts";
@@ -22,7 +23,7 @@ export interface TaskRules {
 const DEFAULTS = { attemptsMax: 5, attemptTimeoutMs: 3_600_000, retryDelayMs: 1000 };
 
 export function queueNameOf(envelope: Buffer): string {
-  return receiverOf(envelope).slice(TASK_ADDRESS.length);
+  return plainAddress(receiverOf(envelope)).slice(TASK_ADDRESS.length);
 }
 
 export function taskRulesOf(envelope: Buffer): TaskRules {

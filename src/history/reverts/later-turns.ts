@@ -75,7 +75,7 @@ function lastingEffect(
     return { kind: kind === "reply" ? kind : "send", target: plainAddress(name), messageId };
   }
   if (service === "task")
-    return { kind: service, target: name.slice(TASK_ADDRESS.length), messageId };
+    return { kind: service, target: plainAddress(name).slice(TASK_ADDRESS.length), messageId };
   const { content, end } = envelopeParts(bytes, message);
   const [method, url = ""] = bytes.toString("utf8", content, end).split(/\s/, 2);
   // Skips the calls that never leave the node: `ctx.event`, and requests for progress or for parts of a long body.
