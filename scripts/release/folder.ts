@@ -31,7 +31,7 @@ export const OWN_FILES = [
   "sdk/python/{runtime,script}/**/*.py",
   "sdk/rust/*.*",
   // The runtime of agents imports these.
-  "src/actors/message/{envelope-codes,http-parts,large-bodies,socket-headers,web-headers}.ts",
+  "src/actors/message/{envelope-codes,http-parts,large-bodies,socket-headers,task-headers,web-headers}.ts",
   "src/actors/wasm/host/vector-form.ts",
   "src/base/bundling/other-ways.ts",
   "src/api/rest/docs-page.html",
