@@ -2,7 +2,7 @@
 
 import builtins
 from array import array
-from collections.abc import AsyncGenerator, Awaitable, Iterable, Mapping, Sequence
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from logging import Logger
 from typing import Any, Literal, NamedTuple
@@ -169,6 +169,27 @@ class Context:
         protocol: str | None = None,
         headers: Mapping[str, str] | None = None,
     ) -> Awaitable[Message]: ...
+    def task(
+        self,
+        queue: str,
+        content: Content,
+        *,
+        timeout: float | None = None,
+        attempt_timeout: float | None = 3600,
+        attempts_max: int | None = 5,
+        retry_delay: float = 1,
+        idempotency_key: str | None = None,
+        content_type: str | None = None,
+        on_progress: Callable[[Message], object] | None = None,
+    ) -> Awaitable[Message]:
+        """Runs a task in an outside program, and returns its result. The guide is docs/agents/tasks.md.
+
+        Times are in seconds, and None sets no limit. `timeout` covers the wait in the queue and all attempts. `retry_delay`
+        doubles after each attempt, up to a minute. Cancelling the wait ends the task.
+
+        `on_progress` gets the program's newest progress, and may be async. If it raises, the task ends with that exception.
+        """
+
     def event(self, name: str, *, timeout: float | None) -> Event: ...
     async def fetch(
         self,

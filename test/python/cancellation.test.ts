@@ -1,7 +1,9 @@
-/** Cancels the messages of an agent in Python. */
-import { afterAll, beforeAll, expect, test } from "vitest";
+/** Cancels the messages of an agent in Python, and runs its tasks. */
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { CANCELLED, Jobs, testCancellation } from "../support/cancelled-jobs.ts";
-import { KitNode } from "../web/kit-node.ts";
+import { aborted, TaskAgent, testTasks } from "../support/task-agent.ts";
+import { until } from "../support/until.ts";
+import { KitNode, manifestOf } from "../web/kit-node.ts";
 
 const node = new KitNode(["storage.sizeBytesMax=536870912"]);
 const jobs = new Jobs(node, "python");
@@ -33,4 +35,65 @@ test.for([
   expect(await jobs.cancelled(`${verb} ${verb}`)).toMatchObject(CANCELLED);
   await jobs.server.closed(`hang/${verb}`);
   expect(await jobs.notes(verb)).toEqual(notes);
+});
+
+const WAITS = `
+import asyncio
+
+seen = []
+
+async def note(progress):
+    await asyncio.sleep(0.001)
+    seen.append(progress.text)
+
+async def handle(message, ctx):
+    if message.text == "timeout":
+        try:
+            await asyncio.wait_for(ctx.task("py.wait_for", "", on_progress=note), 0.05)
+        except TimeoutError:
+            return "timed out"
+    if message.text == "finally":
+        try:
+            await ctx.task("py.work", "", on_progress=note)
+        finally:
+            options = dict(attempts_max=None, attempt_timeout=None, content_type="text/csv", on_progress=note)
+            seen.append((await ctx.task("py.cleanup", "a,b", **options)).text)
+    return seen
+`;
+
+describe("tasks", () => {
+  const agent = new TaskAgent(node, "python");
+  const address = "default/waits/one";
+
+  beforeAll(async () => {
+    await agent.deploy();
+    const value = { language: "python", files: { "agent.py": WAITS } };
+    const manifest = manifestOf("waits", { reentrant: true });
+    await node.client.deploy({ manifest, source: { $case: "bundle", value } });
+  });
+
+  testTasks(node, agent);
+
+  test("a timeout of asyncio ends the task", async () => {
+    expect((await node.client.ask(address, "timeout")).text).toBe("timed out");
+    await until(async () => (await node.client.actors.getActor({ address })).waits.length === 0);
+    expect(await agent.queue("py.wait_for")).toBeUndefined();
+  });
+
+  test("a task in a finally block outlasts a cancellation, and so does its async progress callback", async () => {
+    const seen = async (): Promise<string[]> => (await node.client.ask(address, "")).json();
+    const work = agent.serve("py.work", aborted);
+    const cleanup = agent.serve("py.cleanup", async (task) => {
+      task.progress("half");
+      await until(async () => (await seen()).length > 0);
+      return "done";
+    });
+    await node.client.send(address, "finally", { id: "finally" });
+    await until(() => work.attempts.length === 1);
+    await node.client.cancel(address, "finally");
+    await aborted(work.attempts[0]!);
+    await expect.poll(seen).toEqual(["half", "done"]);
+    expect(cleanup.attempts).toMatchObject([{ contentType: "text/csv" }]);
+    expect(cleanup.attempts[0]!.timeoutMs).toBeGreaterThan(1e12);
+  });
 });

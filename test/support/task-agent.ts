@@ -37,7 +37,47 @@ export async function onMessage(message, ctx) {
   return (outcomes = await Promise.all(inputs.map(run)));
 }`;
 
-const SOURCES = { typescript: { "index.ts": TYPESCRIPT } };
+const PYTHON = `
+import asyncio
+
+SECONDS = {"timeoutMs": "timeout", "attemptTimeoutMs": "attempt_timeout", "retryDelayMs": "retry_delay"}
+OTHERS = {"attemptsMax": "attempts_max", "idempotencyKey": "idempotency_key"}
+outcomes = []
+
+async def handle(message, ctx):
+    global outcomes
+    order = message.json()
+    if "queue" not in order:
+        return outcomes
+    options = {name: order[key] / 1000 for key, name in SECONDS.items() if key in order}
+    options |= {name: order[key] for key, name in OTHERS.items() if key in order}
+    size = order.get("bytes")
+
+    async def run(content):
+        progress = []
+
+        def on_progress(step):
+            progress.append(step.text)
+            if step.text == "throw":
+                raise ValueError("thrown")
+            if order.get("abortsAtProgress"):
+                task.cancel()
+
+        watcher = on_progress if order.get("watches") else None
+        try:
+            task = ctx.task(order["queue"], bytes([7]) * size if size else content, on_progress=watcher, **options)
+            result = await task
+            return {"result": len(result.content) if size else result.text, "type": result.content_type, "progress": progress}
+        except (Exception, asyncio.CancelledError) as error:
+            if "undo" in order:
+                await ctx.task(order["undo"], content)
+            return {"code": getattr(error, "code", ""), "error": str(error), "progress": progress}
+
+    outcomes = await asyncio.gather(*map(run, order.get("inputs", [None])))
+    return outcomes
+`;
+
+const SOURCES = { typescript: { "index.ts": TYPESCRIPT }, python: { "agent.py": PYTHON } };
 
 export interface Order {
   queue: string;

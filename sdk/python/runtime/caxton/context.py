@@ -4,14 +4,16 @@ import asyncio
 import json
 import logging
 import sys
+from collections.abc import Callable
 from typing import Any, NamedTuple
 
 import _caxton
 
-from . import codes, handlers
+from . import codes, handlers, tasks
 from .address import escaped, plain
 from .draft import draft, encoded
 from .http import Response, fetch
+from .message import Message
 from .shields import Shield
 
 _ASK_TIMEOUT = 30.0
@@ -129,6 +131,26 @@ class Context:
 
     def ask(self, to: str, content, *, timeout: float | None = _ASK_TIMEOUT, cancel: bool = False, **options) -> asyncio.Future:
         return handlers.ask(self._handler, escaped(to), content, timeout, options, cancel)[1]
+
+    def task(
+        self,
+        queue: str,
+        content: object,
+        *,
+        timeout: float | None = None,
+        attempt_timeout: float | None = 3600,
+        attempts_max: int | None = 5,
+        retry_delay: float = 1,
+        idempotency_key: str | None = None,
+        content_type: str | None = None,
+        on_progress: Callable[[Message], object] | None = None,
+    ) -> asyncio.Future:
+        headers = tasks.headers_of(attempts_max, attempt_timeout, retry_delay, idempotency_key)
+        options = {"content_type": content_type, "headers": headers}
+        number, result = handlers.ask(self._handler, escaped(f"caxton/task/{queue}"), content, timeout, options)
+        if on_progress is not None:
+            tasks.watch(self._handler, number, result, on_progress)
+        return result
 
     @property
     def cancelled(self) -> bool:

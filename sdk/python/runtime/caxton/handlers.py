@@ -168,11 +168,16 @@ def ask(
         _calls_of_workers.add(future)
 
     def end_if_cancelled(done):
-        if done.cancelled() and _asks.pop(number, None) is not None:
-            tell_node(handler, f"DELETE caxton:call/{number}")
+        if done.cancelled():
+            end_ask(handler, number)
 
     future.add_done_callback(end_if_cancelled)
     return number, future
+
+
+def end_ask(handler: Handler, number: int) -> None:
+    if _asks.pop(number, None) is not None:
+        tell_node(handler, f"DELETE caxton:call/{number}")
 
 
 def _with_header(options: dict | None, name: str) -> dict:

@@ -1,0 +1,57 @@
+"""Runs tasks in outside programs (see src/actors/message/task-headers.ts)."""
+
+import asyncio
+import math
+from collections.abc import Callable
+
+from . import handlers
+from .address import escaped
+from .errors import AskError
+from .message import Message
+
+
+def headers_of(
+    attempts_max: float | None, attempt_timeout: float | None, retry_delay: float, idempotency_key: str | None
+) -> dict[str, str]:
+    """The node checks the values, so that each SDK refuses the same ones."""
+    headers = {
+        "caxton-attempts-max": _number_text(attempts_max),
+        "caxton-attempt-timeout-ms": _number_text(attempt_timeout, 1000),
+        "caxton-retry-delay-ms": _number_text(retry_delay, 1000),
+    }
+    if idempotency_key is not None:
+        headers["caxton-idempotency-key"] = str(idempotency_key)
+    return headers
+
+
+def _number_text(value: float | None, factor: int = 1) -> str:
+    return "Infinity" if value is None or value == math.inf else str(float(value) * factor)
+
+
+def watch(handler: handlers.Handler, number: int, result: asyncio.Future, on_progress: Callable[[Message], object]) -> None:
+    """Passes on the progress of the task whose ask has this number, until `result` is done."""
+
+    async def follow() -> None:
+        seen = "0"
+        while not result.done():
+            _, reply = handlers.ask(handler, escaped(f"caxton/progress/{number}-{seen}"), "", None)
+            waiting[:] = [reply]
+            try:
+                progress = await reply
+            except AskError:
+                # The cause also fails the task's own ask.
+                return
+            seen = progress.headers["caxton-progress"]
+            try:
+                if hasattr(called := on_progress(progress), "__await__"):
+                    await called
+            except Exception as error:
+                if result.done():
+                    raise
+                handlers.end_ask(handler, number)
+                result.set_exception(error)
+
+    # Only the wait for progress ends with the task. A callback that has begun may finish.
+    waiting: list[asyncio.Future] = []
+    result.add_done_callback(lambda _: waiting and waiting[0].cancel())
+    handlers.loop.create_task(follow())
