@@ -13,6 +13,7 @@ export type NameSource =
   | "dead-letters"
   | "namespaces"
   | "nodes"
+  | "queues"
   | "schedules";
 
 export interface Completion {
@@ -31,6 +32,7 @@ const SOURCES: Readonly<Record<string, NameSource>> = {
   address: "actors",
   agent: "agents",
   node: "nodes",
+  queue: "queues",
   schedule: "schedules",
   "dead-letter id": "dead-letters",
 };
@@ -92,7 +94,10 @@ function choices({ argChoices, description }: Option | Argument): Candidate[] {
 
 function subcommands(command: Command): Candidate[] {
   const visible = command.createHelp().visibleCommands(command);
-  return visible.map((inner) => ({ word: inner.name(), description: inner.description() }));
+  return visible.map((inner) => ({
+    word: inner.name(),
+    description: inner.summary() || inner.description(),
+  }));
 }
 
 function optionsOf(command: Command): Option[] {

@@ -29,6 +29,7 @@ import { secretCommand } from "./commands/secret.ts";
 import { stateCommand } from "./commands/state.ts";
 import { supervisorCommand } from "./commands/supervisor.ts";
 import { supportCommand } from "./commands/support.ts";
+import { taskCommand } from "./commands/task.ts";
 import { tlsCommand } from "./commands/tls.ts";
 import { topCommand } from "./commands/top.ts";
 import { versionCommand } from "./commands/version.ts";
@@ -81,6 +82,7 @@ export function createProgram(showGlobalOptions = true): Command {
     stateCommand(),
     deadLetterCommand(),
     scheduleCommand(),
+    taskCommand(),
     flagCommand(),
     supervisorCommand(),
     nodeCommand(),

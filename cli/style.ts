@@ -6,6 +6,7 @@ type Style = Parameters<typeof styleText>[0];
 const STATUS_STYLE: Readonly<Record<string, Style>> = {
   running: "green",
   ready: "green",
+  served: "green",
   idle: "green",
   current: "green",
   promoted: "green",
@@ -23,6 +24,7 @@ const STATUS_STYLE: Readonly<Record<string, Style>> = {
   rolled: "red",
   quarantined: "red",
   unreachable: "red",
+  unserved: "red",
   lost: "red",
   failed: "red",
   no: "red",

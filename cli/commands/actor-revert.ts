@@ -60,13 +60,14 @@ export function addRevertCommand(parent: Command): void {
 
 function printPlan(printer: Printer, address: string, plan: RevertActorResponse): void {
   if (printer.isForPrograms) return;
-  const { sends, events, httpCalls, replies, effects, openHandlers, openAsks } = plan;
+  const { sends, events, httpCalls, tasks, replies, effects, openHandlers, openAsks } = plan;
   const copied = plan.copied!;
   const taken = many(Math.max(0, plan.newestTurn - copied.turn), "turn");
   const alsoReset =
     plan.undoAtMs !== undefined && plan.undoAtMs > copied.atMs ? " and a reset or restore" : "";
   const done = [many(sends, "send"), many(events, "event"), many(httpCalls, "HTTP call")];
-  const left = sends + events + httpCalls - effects.length;
+  if (tasks > 0) done.push(many(tasks, "task"));
+  const left = sends + events + httpCalls + tasks - effects.length;
   printer.lines([
     `A revert of ${address} to turn ${copied.turn} (${timeText(copied.atMs)}) takes back ${taken}${alsoReset}.`,
     `These stay done: ${done.join(", ")} and ${replies} ${replies === 1 ? "reply" : "replies"}.`,

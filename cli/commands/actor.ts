@@ -141,12 +141,17 @@ function addAddressCommands(command: Command): void {
       const { client, printer } = session;
       const { actor, waits } = await client.actors.getActor({ address });
       const handlers = waits.filter(({ kind }) => kind === "WAIT_KIND_HANDLER");
+      const tasks = waits.filter(({ kind }) => kind === "WAIT_KIND_TASK");
       printer.facts({ ...actor!, waits }, [
         ...COLUMNS,
         ...VERSION_FACTS.filter(({ value }) => value(actor!) !== ""),
         ...handlers.map(({ messageId, name }) => ({
           title: "HANDLER",
           value: () => `${messageId} from ${name}`,
+        })),
+        ...[...Map.groupBy(tasks, ({ name }) => name)].map(([queue, { length }]) => ({
+          title: "TASKS",
+          value: () => `${length} in the queue ${queue}`,
         })),
       ]);
     });

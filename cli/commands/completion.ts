@@ -86,6 +86,13 @@ const NAMES: Readonly<Record<NameSource, (client: CaxtonClient) => Promise<Candi
     const { cluster: status } = await cluster.getCluster({});
     return status!.nodes.map(({ id }) => ({ word: id, description: "node" }));
   },
+  queues: async ({ tasks }) => {
+    const { queues } = await tasks.listQueues({});
+    return queues.map(({ namespace, name }) => ({
+      word: namespace === "default" ? name : `${namespace}/${name}`,
+      description: "queue",
+    }));
+  },
   schedules: async ({ schedules }) => {
     const answer = await schedules.listSchedules({});
     return answer.schedules.map(({ namespace, agent, name, cron }) => ({

@@ -24,6 +24,7 @@ const elsewhere = [
   ...["history", "eval", "replay", "export", "find"].map((name) => `actor ${name}`),
   ...["agent versions", "agent rollback", "actor delete", "actor pin", "actor unpin", "advise"],
   ...["status", "pause", "resume", "promote", "abort"].map((name) => `rollout ${name}`),
+  ...["serve", "queues", "list"].map((name) => `task ${name}`),
   ...["actor revert", "actor fork", "console"],
 ];
 const byBash = ["completion", "__complete"];

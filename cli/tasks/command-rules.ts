@@ -1,0 +1,21 @@
+/** The rules for a command that `caxton task serve` runs. */
+
+/** EX_DATAERR of sysexits.h. Programs rarely exit with it by accident. */
+export const REJECTING_EXIT_CODE = 65;
+
+export const COMMAND_HELP = `Runs a command for each task of a queue, until interrupted.
+
+The command gets the task's input on standard input, and these environment variables:
+  CAXTON_TASK_IDEMPOTENCY_KEY  the same in all attempts at a task
+  CAXTON_TASK_ATTEMPT          1 for the first attempt
+  CAXTON_TASK_SENDER           address of the actor that waits for the result
+  CAXTON_TASK_CONTENT_TYPE     content type of the input
+
+Its exit code decides:
+  0      standard output is the result: JSON if it parses, else text if it is UTF-8, else bytes
+  ${REJECTING_EXIT_CODE}     the task fails without a retry, with the end of standard error as the reason
+  other  the attempt fails, with the same reason. Death by a signal counts as an interruption
+
+The standard streams are sockets, so on Linux the command can't open /dev/stdin or /dev/stderr.
+A cancellation stops the command's process group. So does the command's own end.
+The first Ctrl-C or SIGTERM waits for the running commands, and the second stops them.`;

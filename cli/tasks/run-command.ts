@@ -1,0 +1,85 @@
+/** Runs a command for one attempt at a task. command-rules.ts has the rules. */
+import { isUtf8 } from "node:buffer";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { setImmediate as nextTurn, setTimeout as delay } from "node:timers/promises";
+import { type Task, TaskInterruption, TaskRejection } from "../../sdk/client-ts/index.ts";
+import { MIB } from "../../src/base/quantities/units.ts";
+import { writeError } from "../terminal.ts";
+import { REJECTING_EXIT_CODE } from "./command-rules.ts";
+import type { ProcessGroups } from "./process-groups.ts";
+
+/** The highest value of limits.messageBytesMax. The client library applies the node's own limit. */
+const OUTPUT_BYTES_MAX = 48 * MIB;
+/** Leaves space in the 2,000 characters of a report, whose end would be cut off. */
+const REASON_LENGTH_MAX = 1900;
+/** Time after a command's exit in which its children, such as tee, can still pass on output. */
+const LINGER_MS = 1000;
+
+export interface CommandLine {
+  readonly file: string;
+  readonly args: readonly string[];
+}
+
+/** Resolves with the result. Settles only when the command's process group has ended, so that no retry runs beside it. */
+export async function runCommand(
+  { file, args }: CommandLine,
+  task: Task,
+  groups: ProcessGroups,
+): Promise<Blob> {
+  const env = {
+    ...process.env,
+    CAXTON_TASK_IDEMPOTENCY_KEY: task.idempotencyKey,
+    CAXTON_TASK_ATTEMPT: String(task.attempt),
+    CAXTON_TASK_SENDER: task.sender,
+    CAXTON_TASK_CONTENT_TYPE: task.contentType,
+  };
+  // A group of its own also keeps the terminal's Ctrl-C from the command.
+  const child = spawn(file, args, { env, detached: true });
+  if (child.pid === undefined) throw (await once(child, "error"))[0];
+  groups.add(child.pid);
+  const { stdin, stdout, stderr } = child;
+  const stopped = Promise.withResolvers<Error>();
+  const chunks: Buffer[] = [];
+  let [bytes, reason] = [0, ""];
+  task.signal.addEventListener("abort", () => stopped.resolve(task.signal.reason as Error));
+  // The command need not read its input.
+  stdin.on("error", () => undefined).end(task.bytes);
+  stdout.on("data", (chunk: Buffer) => {
+    bytes += chunk.length;
+    if (bytes <= OUTPUT_BYTES_MAX) return void chunks.push(chunk);
+    chunks.length = 0;
+    stdout.pause();
+    const text = `the command's output has more than ${OUTPUT_BYTES_MAX} bytes, which is above limits.messageBytesMax`;
+    stopped.resolve(new TaskRejection(text));
+  });
+  stderr.setEncoding("utf8").on("data", (text: string) => {
+    reason = (reason + text).slice(-REASON_LENGTH_MAX);
+    writeError(text);
+  });
+  // The extra turn reads the pipes if this process was too busy to do so during the delay.
+  const lingered = once(child, "exit").then(() => delay(LINGER_MS).then(() => nextTurn()));
+  const ended = await Promise.race([stopped.promise, once(child, "close"), lingered]);
+  // Leftover children may still write when they are stopped, which is no part of the result.
+  const output = Buffer.concat(chunks);
+  const { exitCode, signalCode } = child;
+  const why = reason.trim() === "" ? "" : `: ${reason.trim()}`;
+  await groups.end(child.pid);
+  for (const pipe of [stdin, stdout, stderr]) pipe.destroy();
+  // A command that was stopped has no result, even if it then exits with 0.
+  if (ended instanceof Error) throw ended;
+  if (exitCode === 0) return new Blob([output], { type: contentTypeOf(output) });
+  if (exitCode === null) throw new TaskInterruption(`the command died of ${signalCode!}${why}`);
+  const text = `the command exited with ${exitCode}${why}`;
+  throw exitCode === REJECTING_EXIT_CODE ? new TaskRejection(text) : new Error(text);
+}
+
+function contentTypeOf(output: Buffer): string {
+  if (!isUtf8(output)) return "application/octet-stream";
+  try {
+    JSON.parse(output.toString());
+    return "application/json";
+  } catch {
+    return "text/plain";
+  }
+}
