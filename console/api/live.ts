@@ -2,6 +2,7 @@
 import type { GetActivityResponse } from "../../src/gen/caxton/v1/agent.ts";
 import type { GetBackupStatusResponse } from "../../src/gen/caxton/v1/backup.ts";
 import type { ListNodesResponse, NodeStatus } from "../../src/gen/caxton/v1/node.ts";
+import type { ListQueuesResponse, Queue } from "../../src/gen/caxton/v1/task.ts";
 import { call } from "./client.ts";
 import type { Json } from "./json.ts";
 import { changes, isAllowed, keepLoading, type Load, OFTEN_MS } from "./load.ts";
@@ -26,6 +27,7 @@ export type Backup = Json<GetBackupStatusResponse> & { readonly readAtMs: number
 
 const LOADING = { isStale: false, tookMs: 0 };
 export const activity = new Store<Load<Activity>>(LOADING);
+export const queues = new Store<Load<readonly Json<Queue>[]>>(LOADING);
 export const points = new Store<readonly Point[]>([]);
 /** These two stay without data if the user lacks `server.view`. */
 export const nodes = new Store<Load<readonly Json<NodeStatus>[]>>(LOADING);
@@ -60,6 +62,9 @@ const readActivity = (signal: AbortSignal): Promise<Activity> =>
 
 function start(signal: AbortSignal): void {
   follow(activity, readActivity, OFTEN_MS, signal);
+  const readQueues = async (signal: AbortSignal) =>
+    (await call<ListQueuesResponse>("queues", { signal })).queues;
+  follow(queues, readQueues, OFTEN_MS, signal);
   const readNodes = async (signal: AbortSignal) =>
     (await call<ListNodesResponse>("nodes", { signal })).nodes;
   const readBackup = async (signal: AbortSignal): Promise<Backup> => {

@@ -23,6 +23,7 @@ import { ClusterPage } from "./cluster/cluster.tsx";
 import { LoginPage } from "./login.tsx";
 import { AgentsPage } from "./overview/agents.tsx";
 import { OverviewPage } from "./overview/overview.tsx";
+import { QueuePage, QueuesPage } from "./queues/queues.tsx";
 import { SearchField, SearchPage } from "./search.tsx";
 import { TracePage } from "./trace.tsx";
 
@@ -83,6 +84,8 @@ function Page({ path }: { readonly path: readonly string[] }): VNode {
     ) : (
       <AgentsPage />
     );
+  if (page === "queues")
+    return first && second ? <QueuePage namespace={first} name={second} /> : <QueuesPage />;
   if (page === "actors" && first && second && third)
     return <ActorPage namespace={first} agent={second} actorKey={third} tab={tab} />;
   return <Lost title="No such page" text="Check the link, or use the search field." />;
@@ -115,6 +118,7 @@ function Header({ subject }: { readonly subject: string | undefined }): VNode {
         {link("", "Overview")}
         {link("attention", "Attention", total)}
         {link("agents", "Agents")}
+        {link("queues", "Queues")}
         {link("cluster", "Cluster")}
       </nav>
       <SearchField />

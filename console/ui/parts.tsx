@@ -6,10 +6,10 @@ import { durationText, NOTHING } from "./format.ts";
 import { actorHref, href, hrefWith, replaceView, route } from "./route.ts";
 
 const TONES: Readonly<Record<string, RegExp>> = {
-  good: /^(running|ready|current|promoted|OK|significant|handled)$/,
+  good: /^(running|ready|served|current|promoted|OK|significant|handled)$/,
   busy: /^(open|canary|recovering|leader|waits|rolling out)$/,
   warn: /^(paused|backoff|suspended|draining|aborted|moving|UNKNOWN|warn)$/,
-  bad: /^(quarantined|rolled-back|unreachable|not ready|failed|dead-letter(ed)?|error|[A-Z_]+)$/,
+  bad: /^(quarantined|rolled-back|unreachable|unserved|not ready|failed|dead-letter(ed)?|error|[A-Z_]+)$/,
 };
 
 export function Badge({ text }: { readonly text: string }): VNode {

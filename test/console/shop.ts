@@ -85,7 +85,7 @@ export async function openShop(client: CaxtonClient): Promise<() => void> {
   return () => void bank.close();
 }
 
-/** Leaves dead letters, a quarantined actor, a failed upgrade and a paused rollout. */
+/** Leaves dead letters, a quarantined actor, a failed upgrade, a paused rollout and a queue that nobody serves. */
 export async function makeTrouble(client: CaxtonClient): Promise<void> {
   for (const n of [1, 2, 3])
     await client.ask(`shop/mail/user-${n % 2}`, `to user${n}@example.org`).catch(() => undefined);
@@ -106,4 +106,15 @@ export async function makeTrouble(client: CaxtonClient): Promise<void> {
     upgrade: { steps: [{ percent: 25, holdMs: 3_600_000 }] },
   });
   await client.releases.pauseRollout({ namespace: "shop", name: "mail" });
+  const billing = `export const onMessage = ({ text }, ctx) => ctx.task("invoices", text, { retryDelayMs: 3_600_000 }).then(() => "");`;
+  await deploy(client, "shop/billing", billing);
+  await client.send("shop/billing/ben", "Kettle");
+  const tried = Promise.withResolvers<undefined>();
+  const program = client.serve("shop/invoices", (task) => {
+    task.progress({ page: 2 });
+    tried.resolve(undefined);
+    throw new Error("<b id='it'>ben@example.org</b> has no address");
+  });
+  await tried.promise;
+  await program.stop();
 }

@@ -4,7 +4,7 @@ import { readFileSync, rmSync, mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import type { Browser, BrowserContextOptions, Page } from "playwright-core";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { problemOf } from "../../src/api/rest/problem.ts";
 import { packageFile } from "../../src/base/assets.ts";
 import { CaxtonError } from "../../src/base/errors.ts";
@@ -122,6 +122,8 @@ test("a viewer can use every page, sees no contents, and is told what a change n
     actor: /Turns\s+6[^]*needs the permission contents.read[^]*A timer, fires in/,
     actor_log: /needs the permission contents.read/,
     trace: /contents.read[^]*PERMISSION_DENIED/,
+    queues: /shop\/invoices\s+unserved\s+1/,
+    queue: /unserved[^]*needs the permission contents.read/,
     nodes: /4 of 4 open/,
     supervisors: /worker[^]*partition 0/,
     backups: /current/,
@@ -436,6 +438,27 @@ test("changes the weights of a flag, and runs a schedule", async () => {
   await textOf(card(page, "Schedules")).toMatch(/ s ago/);
 });
 
+test("leads from a queue that nobody serves to its tasks and their actors, until a program serves it", async () => {
+  await callers.admin.send("shop/billing/anna", "Teapot");
+  const page = await open("attention");
+  const unserved = card(page, "Queues that nobody serves");
+  await unserved.getByRole("link", { name: "shop/invoices" }).click();
+  await textOf(card(page, "Oldest tasks")).toMatch(
+    /billing\/ben\s+backoff[^]*\{"page":2\}\s.*<b id='it'>ben@example.org<\/b> has no address/,
+  );
+  await page.getByRole("link", { name: "shop/billing/ben" }).click();
+  await card(page, "Waits for").getByRole("link", { name: "invoices" }).click();
+  const program = callers.admin.serve("shop/invoices", () => "", { slots: 7 });
+  onTestFinished(() => program.stop());
+  await textOf(card(page, "Now")).toMatch(/invoices\s+served\s+1\s.*\s0\s+1\s+7/);
+  await visit(page, "attention");
+  expect(await unserved.count()).toBe(0);
+  await callers.admin.ask("shop/billing/anna", "Cups");
+  await visit(page, "actors/shop/billing/anna?turn=2");
+  await page.getByRole("button", { name: "Revert" }).click();
+  await textOf(page.getByRole("dialog")).toMatch(/0 HTTP calls, 1 task and[^]*task invoices/);
+});
+
 test("shows rates while messages flow", async () => {
   const page = await open("");
   await expect
@@ -488,6 +511,8 @@ test("the commands of all pages are those of the command line", async () => {
     PAGES.actors,
     PAGES.flags,
     PAGES.trace,
+    PAGES.queues,
+    PAGES.queue,
     PAGES.nodes,
     PAGES.supervisors,
     PAGES.quotas,

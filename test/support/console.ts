@@ -16,6 +16,8 @@ export function consolePages(agent: string, key: string, messageId: string) {
     actor,
     actor_log: `${actor}/log`,
     trace: `traces/${encodeURIComponent(messageId)}`,
+    queues: "queues",
+    queue: `queues/${agent.split("/")[0]!}/invoices`,
     nodes: "cluster",
     supervisors: "cluster/supervisors",
     backups: "cluster/backups",

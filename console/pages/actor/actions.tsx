@@ -166,12 +166,23 @@ function RevertPreview({
 }): VNode {
   return (
     <Loaded load={useLoad([], load)} what="Checking what would stay done">
-      {({ copied, newestTurn, sends, events, httpCalls, replies, effects, openHandlers }) => (
+      {({
+        copied,
+        newestTurn,
+        sends,
+        events,
+        httpCalls,
+        tasks,
+        replies,
+        effects,
+        openHandlers,
+      }) => (
         <>
           <p>
             This takes back {many(newestTurn - copied!.turn, "turn")}. What has left the actor stays
-            done: {many(sends, "send")}, {many(events, "event")}, {many(httpCalls, "HTTP call")} and{" "}
-            {replies} {replies === 1 ? "reply" : "replies"}.
+            done: {many(sends, "send")}, {many(events, "event")}, {many(httpCalls, "HTTP call")}
+            {tasks > 0 && `, ${many(tasks, "task")}`} and {replies}{" "}
+            {replies === 1 ? "reply" : "replies"}.
             {openHandlers > 0 && ` ${many(openHandlers, "open handler")} will fail.`}
           </p>
           <ul class="items">

@@ -3,6 +3,7 @@ import type { GetActorResponse, Wait } from "../../../src/gen/caxton/v1/actor.ts
 import type { Json } from "../../api/json.ts";
 import { many } from "../../ui/format.ts";
 import { Party, Time, TraceLink } from "../../ui/parts.tsx";
+import { href } from "../../ui/route.ts";
 import { Empty } from "../../ui/states.tsx";
 import { CancelMessage } from "./actions.tsx";
 
@@ -48,6 +49,16 @@ function describe(
       return (
         <>
           A response from <code>{name}</code>
+          {deadline}
+        </>
+      );
+    case "task":
+      return (
+        <>
+          A task in the queue{" "}
+          <a class="name" href={href(["queues", address.split("/", 1)[0]!, name])}>
+            {name}
+          </a>
           {deadline}
         </>
       );

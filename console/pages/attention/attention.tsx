@@ -1,5 +1,5 @@
 /** All that waits for an operator. */
-import type { VNode } from "preact";
+import type { ComponentProps, VNode } from "preact";
 import { useKeyScopes } from "../../api/caller.ts";
 import { activity } from "../../api/live.ts";
 import { fullName } from "../../api/rates.ts";
@@ -11,6 +11,7 @@ import { Empty, Loaded } from "../../ui/states.tsx";
 import { TroubledActors } from "../agent/actor-list.tsx";
 import { RolloutCard } from "../agent/rollout.tsx";
 import { Suspension } from "../agent/suspension.tsx";
+import { QueueTable } from "../queues/queues.tsx";
 import { dismissRollout, useConcerns } from "./concerns.ts";
 import { DeadLetters } from "./dead-letters.tsx";
 
@@ -23,6 +24,7 @@ export function AttentionPage(): VNode {
     nearMemoryLimit,
     halted,
     suspended,
+    unserved,
     backup,
     nodes,
   } = useConcerns();
@@ -45,7 +47,8 @@ export function AttentionPage(): VNode {
             {isCounted && total + partitionsMissing === 0 && (
               <Empty>
                 Nothing needs attention. Dead letters, quarantined actors, failed upgrades, actors
-                near their memory limit, halted rollouts and a backup that lags would show here.
+                near their memory limit, halted rollouts, queues that nobody serves and a backup
+                that lags would show here.
               </Empty>
             )}
             {nodes.map((text) => (
@@ -84,6 +87,7 @@ export function AttentionPage(): VNode {
                 <TroubledActors count={nearMemoryLimit} query={{ nearMemoryLimit: true }} />
               </Card>
             )}
+            {unserved.length > 0 && <Unserved key="unserved" rows={unserved} />}
             {halted.map((agent) => (
               <RolloutCard
                 key={fullName(agent)}
@@ -97,6 +101,18 @@ export function AttentionPage(): VNode {
         )}
       </Loaded>
     </>
+  );
+}
+
+function Unserved({ rows }: ComponentProps<typeof QueueTable>): VNode {
+  return (
+    <Card title={`Queues that nobody serves (${wholeNumber(rows.length)})`}>
+      <p class="quiet">
+        Their tasks wait until a program serves them, such as <code>caxton task serve</code>. If one
+        runs, compare its namespace and queue with these names.
+      </p>
+      <QueueTable rows={rows} />
+    </Card>
   );
 }
 

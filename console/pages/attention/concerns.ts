@@ -1,7 +1,7 @@
 /** Decides what needs attention, from the readings that all pages share. */
 import type { AgentActivity } from "../../../src/gen/caxton/v1/agent.ts";
 import type { Json } from "../../api/json.ts";
-import { activity, type Backup, backup, nodes } from "../../api/live.ts";
+import { activity, type Backup, backup, nodes, queues } from "../../api/live.ts";
 import { fullName, sum } from "../../api/rates.ts";
 import { Store, useStore } from "../../api/store.ts";
 import { durationText } from "../../ui/format.ts";
@@ -38,6 +38,9 @@ export function useConcerns() {
         (agent.rollout === "rolled-back" && !known.includes(rolloutId(agent))),
     ),
     suspended: agents.filter(({ suspended }) => suspended),
+    unserved: (useStore(queues).data ?? []).filter(
+      ({ waiting, programs }) => waiting > 0 && programs === 0,
+    ),
     backup: archive && backupConcern(archive),
     nodes: statuses.flatMap(({ nodeId = "", notReady, warnings, paused }) =>
       [
@@ -54,7 +57,7 @@ export function useConcerns() {
     found.nearMemoryLimit,
     found.backup ? 1 : 0,
   ];
-  const lists = [found.halted, found.suspended, found.nodes];
+  const lists = [found.halted, found.suspended, found.unserved, found.nodes];
   return { ...found, total: sum(counts, (count) => count) + sum(lists, ({ length }) => length) };
 }
 
