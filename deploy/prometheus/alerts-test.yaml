@@ -257,3 +257,42 @@ tests:
             exp_annotations:
               summary: The archive lacks the last minutes of a
               description: A restore would lose them. 'caxton backup status' on this node shows the error.
+
+  - name: a queue's program, which another node counts, falls behind and then stops
+    interval: 1m
+    input_series:
+      - {
+          series: 'caxton_tasks_waiting{instance="a", namespace="shop", queue="mail"}',
+          values: 3x60,
+        }
+      - {
+          series: 'caxton_task_oldest_waiting_seconds{instance="a", namespace="shop", queue="mail"}',
+          values: 0+60x60,
+        }
+      - {
+          series: 'caxton_task_programs{instance="a", namespace="shop", queue="mail"}',
+          values: 0x60,
+        }
+      - {
+          series: 'caxton_task_programs{instance="b", namespace="shop", queue="mail"}',
+          values: 1x10 0 0 1x17 stale,
+        }
+    alert_rule_test:
+      - { eval_time: 12m, alertname: CaxtonQueueUnserved }
+      - { eval_time: 15m, alertname: CaxtonTasksWaitLong }
+      - { eval_time: 25m, alertname: CaxtonQueueUnserved }
+      - eval_time: 25m
+        alertname: CaxtonTasksWaitLong
+        exp_alerts:
+          - exp_labels: { severity: ticket, namespace: shop, queue: mail }
+            exp_annotations:
+              summary: A task in shop/mail is over 15 minutes old, and still waits
+              description: "'caxton task list' shows the tasks and their last errors. Fix the cause if they are retried. Otherwise add programs or slots."
+      - { eval_time: 40m, alertname: CaxtonTasksWaitLong }
+      - eval_time: 40m
+        alertname: CaxtonQueueUnserved
+        exp_alerts:
+          - exp_labels: { severity: ticket, namespace: shop, queue: mail }
+            exp_annotations:
+              summary: Tasks wait in shop/mail, and no program serves it
+              description: "'caxton task queues' shows the queue. Start its program, or check the program's namespace, queue name and permission tasks.serve."

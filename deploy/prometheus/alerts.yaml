@@ -121,6 +121,21 @@ groups:
         annotations:
           summary: New dead letters on {{ $labels.instance }}
           description: "'caxton dead-letter list' shows the messages and the reasons. Retry them when the cause is fixed."
+      # Each node reports the tasks of its own partitions, and only one node counts a queue's programs.
+      - alert: CaxtonQueueUnserved
+        expr: sum by (job, namespace, queue) (caxton_tasks_waiting) > 0 unless sum by (job, namespace, queue) (caxton_task_programs) > 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: Tasks wait in {{ $labels.namespace }}/{{ $labels.queue }}, and no program serves it
+          description: "'caxton task queues' shows the queue. Start its program, or check the program's namespace, queue name and permission tasks.serve."
+      - alert: CaxtonTasksWaitLong
+        expr: max by (job, namespace, queue) (caxton_task_oldest_waiting_seconds) > 900 and sum by (job, namespace, queue) (caxton_task_programs) > 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: A task in {{ $labels.namespace }}/{{ $labels.queue }} is over 15 minutes old, and still waits
+          description: "'caxton task list' shows the tasks and their last errors. Fix the cause if they are retried. Otherwise add programs or slots."
       - alert: CaxtonNatsDeadLetters
         expr: increase(caxton_nats_dead_letters_added_total[15m]) > 0
         labels: { severity: ticket }
