@@ -15,9 +15,9 @@ import {
   packageOf,
 } from "./python/data-files.ts";
 import { Environment, type Module } from "./python/environment.ts";
-import { computesImports, importedBy, searchedBy, triedBy } from "./python/imports.ts";
+import { computesImports, importedBy, searchedBy, triedBy, writtenIn } from "./python/imports.ts";
 import { checkTopLevel } from "./python/refusal.ts";
-import { compiledCode } from "./python/unusable.ts";
+import { compiledCode, likelyObstacle } from "./python/unusable.ts";
 import { watchAlso } from "./watch.ts";
 
 /** Returns the name of the file in the folder that answers messages; undefined if there is none. */
@@ -110,6 +110,7 @@ class Collection {
     if (isInstalled) this.#notePackage(module, text);
     else {
       ownFiles.push(path);
+      this.#warnOfImports(text, path);
       const namedFiles = [...filesNamedIn(text, module)];
       watchAlso(root, namedFiles);
       for (const named of namedFiles) dataFiles[named] = readFileSync(join(root, named));
@@ -126,6 +127,16 @@ class Collection {
       const within = join(root, name.join("/"));
       const names = existsSync(join(within, "__init__.py")) ? readdirSync(within) : [];
       for (const file of names) this.#follow([...name, file.replace(/\.py$/, "")], module);
+    }
+  }
+
+  /** Covers the imports that `checkTopLevel` lets pass, such as one in a function. */
+  #warnOfImports(text: string, path: string): void {
+    for (const top of new Set(writtenIn(text, path).map(([first]) => first!))) {
+      const obstacle = likelyObstacle(top);
+      if (!obstacle || this.#environment.find([top]).some((one) => !one.isInstalled)) continue;
+      const { reason, advice } = obstacle;
+      this.#result.notes.push(`warning: ${path} imports ${top}: ${reason}. ${advice}`);
     }
   }
 

@@ -28,8 +28,16 @@ export function importedBy(source: string, path: string): string[][] {
 
 /** Returns the names of the modules without which the import of a file fails. */
 export function neededBy(source: string, path: string): string[][] {
-  const code = source.replaceAll(CONTINUED_LINE, " ").replaceAll(COMMENT_OR_TEXT, " ");
-  return namesIn(code.matchAll(CERTAIN_IMPORT), path);
+  return namesIn(codeOf(source).matchAll(CERTAIN_IMPORT), path);
+}
+
+/** Returns the names in all import statements of a file, but not those in comments and texts. */
+export function writtenIn(source: string, path: string): string[][] {
+  return namesIn(codeOf(source).matchAll(IMPORT), path);
+}
+
+function codeOf(source: string): string {
+  return source.replaceAll(CONTINUED_LINE, " ").replaceAll(COMMENT_OR_TEXT, " ");
 }
 
 /** Returns the names of the modules that a file imports at once, also if it can do without them. */

@@ -1,10 +1,10 @@
 /** Names the packages that can't work in an agent, with the reason and what to use instead. */
+import { IN_A_TASK } from "../../src/base/bundling/other-ways.ts";
 
-const OUTSIDE = "Run it in a program outside, and send that program a message.";
-const OR_OUTSIDE = "Or run it in a program outside, and send that program a message.";
+const OUTSIDE = `Run that code ${IN_A_TASK}.`;
+const OR_OUTSIDE = `Or run that code ${IN_A_TASK}.`;
 const OVER_HTTP = "Call the service's HTTP API with httpx.AsyncClient or ctx.fetch.";
-const STORE =
-  "Keep the data in variables or ctx.state, or ask a program outside that has the database.";
+const STORE = `Keep the data in variables or ctx.state. ${OR_OUTSIDE}`;
 const MODELS = "Call a model over HTTP, for example with AsyncOpenAI.";
 
 function table(rows: readonly (readonly [names: string, advice: string])[]): Map<string, string> {
@@ -65,4 +65,10 @@ export function knownObstacle(top: string): Obstacle | undefined {
   return advice === undefined
     ? undefined
     : { reason: `${top} needs ${needs}, which an agent does not have`, advice };
+}
+
+/** Like `knownObstacle`, but also for standard modules whose import succeeds. They are no reason for a refusal. */
+export function likelyObstacle(top: string): Obstacle | undefined {
+  if (top !== "subprocess" && top !== "multiprocessing") return knownObstacle(top);
+  return { reason: `${top} needs processes, which an agent does not have`, advice: OUTSIDE };
 }

@@ -10,7 +10,7 @@ import { runCommand } from "../support/command-line.ts";
 import { LAUNCHER } from "../support/server.ts";
 import { TaskAgent } from "../support/task-agent.ts";
 import { until } from "../support/until.ts";
-import { KitNode } from "../web/kit-node.ts";
+import { KitNode, manifestOf } from "../web/kit-node.ts";
 
 const node = new KitNode();
 const agent = new TaskAgent(node, "typescript");
@@ -221,4 +221,22 @@ test("lists queues and tasks, with their texts escaped, and the tasks of an acto
   const plan = (await caxton("actor", "revert", address, "--to", "1", "--dry-run")).stdout;
   expect(plan).toMatch(/0 HTTP calls, 1 task and[^]* task .* list\.v2\n/);
   expect(plan).not.toContain("leaves out");
+});
+
+test("a deployment warns of a package that needs sockets, and a refusal names it", async () => {
+  const deploy = (top: string) => {
+    const files = {
+      "index.ts": 'import { query } from "pg"; export const onMessage = () => query();',
+      "node_modules/pg/index.js": `${top}; exports.query = require("pg-pool").query;`,
+      "node_modules/pg-pool/index.js": "exports.query = () => process.env.PGHOST;",
+    };
+    const value = { language: "typescript", files };
+    return node.client.deploy({
+      manifest: manifestOf("pg", {}),
+      source: { $case: "bundle", value },
+    });
+  };
+  const finding = { at: "package pg", hint: expect.stringContaining("docs/agents/tasks.md") };
+  await expect(deploy("null.x")).rejects.toMatchObject({ findings: [{ at: "program" }, finding] });
+  expect((await deploy("")).warnings).toMatchObject([finding]);
 });

@@ -73,7 +73,24 @@ test("does not refuse optional compiled code, and sends nothing of a package tha
 
 test("does not take a file of the author for a package that can't work", () => {
   writeFiles(folder, { "redis.py": "", "regex.py": "" });
-  expect(chosen("import redis, regex").modules).toEqual(["agent.py", "redis.py", "regex.py"]);
+  const { modules, notes } = chosen("import redis, regex");
+  expect([modules, notes]).toEqual([["agent.py", "redis.py", "regex.py"], []]);
+});
+
+test.for(["psycopg", "psycopg2", "asyncpg", "pymysql", "pymongo", "playwright", "pandas"])(
+  "the refusal of %s points to tasks",
+  (name) => {
+    const hint = expect.stringContaining("ctx.task (docs/agents/tasks.md)") as string;
+    expect(() => chosen(`import ${name}`)).toThrow(expect.objectContaining({ hint }));
+  },
+);
+
+test("warns of the author's imports that deploy but can't work", () => {
+  const source = `import subprocess, tolerant\ndef query():\n    from psycopg import connect\nEXAMPLE = """\nimport pandas\n"""`;
+  expect(chosen(source).notes).toEqual([
+    expect.stringMatching(/^warning: agent.py imports subprocess: .* needs processes.*ctx\.task/),
+    expect.stringMatching(/^warning: agent.py imports psycopg: .* needs sockets.*ctx\.task/),
+  ]);
 });
 
 test("sends data, metadata and modules for computed names, but no tests and no tools", () => {

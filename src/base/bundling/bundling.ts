@@ -9,6 +9,7 @@ import type { BuildFailure, BuildOptions, Message, Plugin } from "esbuild";
 import { listingEnums } from "./enum-members.ts";
 import type { Finding } from "../errors.ts";
 import { absentImports, explainNodeModule, NODE_GLOBALS, nodeModules } from "./node-modules.ts";
+import { PACKAGE_HINT, packageObstacle } from "./outside-packages.ts";
 
 /** First line of a finished bundle. A node adds the runtime to it and does not bundle it again. */
 export const BUNDLE_MARK = "// bundle for caxton 1\n";
@@ -218,6 +219,9 @@ function explainMissing(name: string, text: string, notes: Message["notes"]): Om
   if (reason !== undefined) return { message: `${text}.`, hint: reason.text };
   const [scope, second] = name.split("/");
   const packageName = name.startsWith("@") ? `${scope!}/${second!}` : scope!;
+  const obstacle = packageObstacle(packageName);
+  if (obstacle !== undefined)
+    return { message: `${text}. The package ${obstacle}.`, hint: PACKAGE_HINT };
   const hint = `Install the package beside the agent (npm install ${packageName}) and deploy its folder: what it imports is sent along.`;
   return { message: `${text}.`, hint };
 }

@@ -3,6 +3,7 @@
  * a report of the resources that it uses. Each stage reports all problems that it finds. Runs in a build process.
  */
 import { createHash } from "node:crypto";
+import { packageFindings } from "../../base/bundling/outside-packages.ts";
 import { systemClock } from "../../base/clock.ts";
 import { CaxtonError, type ErrorCode, type Finding } from "../../base/errors.ts";
 import { FEATURE_PREFIX } from "../../actors/message/index.ts";
@@ -266,7 +267,9 @@ function sandboxFindings(
   const { step, reason, hint } = failure;
   const text =
     program === undefined ? `${reason}.` : mapTrace(program.guestKind, reason, program.sourceMap);
-  return [{ at: step, message: `${STEP_TEXTS[step]}: ${text}`, hint }];
+  // Such packages often fail as they load, with an error that does not say why.
+  const packages = program?.guestKind === "quickjs" ? packageFindings(program.sourceMap) : [];
+  return [{ at: step, message: `${STEP_TEXTS[step]}: ${text}`, hint }, ...packages];
 }
 
 function sandboxFacts({ fuelInitialize }: SandboxObservation): Readonly<Record<string, string>> {

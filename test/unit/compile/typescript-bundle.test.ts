@@ -213,6 +213,8 @@ describe("packages", () => {
     expect(await source('import "x/b"')).toContain("is not exported by package");
     expect(await source('import "@y/z/a"')).toContain("npm install @y/z)");
     expect(await source('import "node:fs"')).toContain("is part of Node.js");
+    for (const name of ["pg", "mysql2/promise", "puppeteer", "node:net", "node:child_process"])
+      expect(await source(`import "${name}"`)).toContain("ctx.task (docs/agents/tasks.md)");
   });
 });
 

@@ -1,4 +1,7 @@
 /** Converts an exception of a program to the reason of a failed turn. */
+import { IN_A_TASK } from "../../../base/bundling/other-ways.ts";
+import { packageObstacle } from "../../../base/bundling/outside-packages.ts";
+
 const FRAMES_MAX = 10;
 const TEXT_LENGTH_MAX = 2000;
 
@@ -11,22 +14,19 @@ const ABSENT: Readonly<Record<string, string>> = {
   __filename: "an agent has no files",
 };
 
-/** Packages that need sockets, which agents don't have. They fail on a missing global first, so the hint for that global would mislead. */
-const NEEDING_SOCKETS = new Set([
-  ...["pg", "pg-pool", "postgres", "mysql", "mysql2", "mariadb", "tedious", "mongodb", "mongoose"],
-  ...["redis", "@redis/client", "ioredis", "amqplib", "kafkajs", "nodemailer", "ssh2"],
-]);
 /** Matches a hint that `hinted` has added to an error message, if the first stack frame after it is in an npm package. */
 const HINT_IN_PACKAGE =
   /\((\w+) is not there: [^\n]{1,100}\)(?=\n +at [^\n]*node_modules\/((?:@[\w.-]+\/)?[\w.-]+)\/)/;
 
 /** Replaces the hint for a missing global if a package has used it, since authors can't edit that code. `trace` must already be source-mapped. */
 export function blamePackage(trace: string): string {
-  return trace.replace(HINT_IN_PACKAGE, (_, global: string, name: string) =>
-    NEEDING_SOCKETS.has(name)
-      ? `(the package ${name} needs sockets, which an agent does not have: call the service over HTTP, or ask a client that has the connection)`
-      : `(the package ${name} needs ${global}, which an agent does not have: pass it its settings as options, or use a package that runs in browsers)`,
-  );
+  return trace.replace(HINT_IN_PACKAGE, (_, global: string, name: string) => {
+    // A package that can never work fails on a missing global first, so the hint for that global would mislead.
+    const obstacle = packageObstacle(name);
+    return obstacle === undefined
+      ? `(the package ${name} needs ${global}, which an agent does not have: pass it its settings as options, or use a package that runs in browsers)`
+      : `(the package ${name} ${obstacle}: run that code ${IN_A_TASK})`;
+  });
 }
 
 export function describeFailure(message: string | undefined, stack: string | undefined): string {

@@ -17,6 +17,7 @@ import {
   wayBetween,
 } from "../../../actors/agent/index.ts";
 import { invariant } from "../../../base/assert.ts";
+import { packageFindings } from "../../../base/bundling/outside-packages.ts";
 import { sum } from "../../../base/collections/long-lists.ts";
 import { type Finding, invalidManifest } from "../../../base/errors.ts";
 import type { NodeLimits } from "../../../base/config/config-schema.ts";
@@ -322,7 +323,11 @@ export class Deployer {
     const shares = await controller.sharesOf(agent);
     const impact = isDry ? impactOf([], []) : impactOf(request.resetMemory ? existing : [], shares);
     const hasActors = stable !== undefined && existing.some(({ actors }) => actors > 0);
-    const warnings = hasActors ? soonerExpiry(stable.manifest, manifest) : [];
+    const { guestKind, sourceMap = "" } = built.code;
+    const warnings = [
+      ...(hasActors ? soonerExpiry(stable.manifest, manifest) : []),
+      ...(guestKind === "quickjs" ? packageFindings(sourceMap) : []),
+    ];
     const result = { record, changed: true, stages, impact, upgrade, warnings, shares };
     if (!isDry || before === undefined) return result;
     const original = await registry.blob(newest!.originalSha256);
