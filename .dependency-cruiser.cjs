@@ -67,7 +67,15 @@ const ACTORS = [
 ];
 
 /** A pattern names folders that import each other. */
-const CONTROL = ["erasure", "quotas", "(agents|namespaces)", "actors", "history", "status"];
+const CONTROL = [
+  "tasks",
+  "erasure",
+  "quotas",
+  "(agents|namespaces)",
+  "actors",
+  "history",
+  "status",
+];
 const BACKUP = ["archive", "restore", "repartition", "file", "pause"];
 const HISTORY = [
   "(rebuild|excerpts)",

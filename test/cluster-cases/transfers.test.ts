@@ -107,7 +107,7 @@ test(`${TOTAL} transfers take effect once while nodes, programs and the database
     programs.push(startProgram());
   };
   const killDatabase = (): Promise<void> => postgres.kill().then(() => postgres.start());
-  const faults = [
+  const faults: (() => unknown)[] = [
     ...[killProgram, () => cluster.kill("a"), killDatabase],
     ...[killProgram, () => cluster.add("d"), () => cluster.kill("b"), killDatabase, killProgram],
   ];

@@ -6,11 +6,11 @@
  * 3. No more open tasks of the limited queue run than its limit.
  */
 import type {
+  AttemptEnd,
   OfferedTask,
   ProgramEvents,
   ProgramSession,
 } from "../../src/actors/contract/index.ts";
-import type { AttemptEnd } from "../../src/actors/partition/index.ts";
 import { hasCode } from "../../src/base/errors.ts";
 import type { SeededRandom } from "../../src/base/random.ts";
 import { parseLease } from "../../src/control/tasks/lease.ts";

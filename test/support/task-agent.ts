@@ -221,6 +221,13 @@ export function testTasks(node: { readonly client: CaxtonClient }, agent: TaskAg
     expect(await agent.queue("unserved")).toBeUndefined();
   });
 
+  test("an attempt knows its time limit", async () => {
+    agent.serve("limited", ({ timeoutMs }) => String(Math.ceil(timeoutMs / 3_600_000)));
+    expect(await agent.run({ queue: "limited" })).toMatchObject({ result: "1" });
+    const order = { queue: "limited", attemptTimeoutMs: 1e300 };
+    expect(await agent.run(order, "unlimited")).toMatchObject({ result: "Infinity" });
+  });
+
   test("an attempt that hangs is aborted at its timeout, and its outcome is unknown", async () => {
     const { attempts } = agent.serve("hanging", aborted);
     const order = { queue: "hanging", attemptTimeoutMs: 200, attemptsMax: 2, retryDelayMs: 0 };

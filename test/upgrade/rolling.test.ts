@@ -85,7 +85,9 @@ test("nodes of two versions take partitions over from each other, and callers no
   expect((await program().ended)?.details).toMatch(/Serving a queue/);
   const early = taskAgent();
   await early.deploy();
-  expect(await early.run({ queue: "q" }, "early")).toMatchObject({ code: "X" });
+  expect(await early.run({ queue: "q" }, "early")).toMatchObject({
+    code: "CLUSTER_VERSION_TOO_OLD",
+  });
   // Nodes of the previous version must continue with all that the new node has written. This also undoes the upgrade.
   await replace("b", "SIGTERM", LAUNCHER);
   await replace("a", "SIGKILL", previous);

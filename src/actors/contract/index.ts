@@ -180,14 +180,16 @@ export type {
   TakenBack,
 } from "./replacements.ts";
 export type {
+  AttemptEnd,
   OfferedTask,
   OpenTask,
   ProgramEvents,
   ProgramOffer,
   ProgramSession,
+  QueueInfo,
   QueueOperations,
+  TaskContent,
 } from "./queues.ts";
-export type { QueueInfo } from "../partition/tasks/task-protocol.ts";
 export type { ScriptResult, ShownValue, Variable } from "./scripts.ts";
 export type { LostData, UpgradePreview, VariablesReport } from "./upgrades.ts";
 export type {

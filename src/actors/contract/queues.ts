@@ -1,5 +1,3 @@
-import type { AttemptEnd, QueueInfo, TaskContent } from "../partition/tasks/task-protocol.ts";
-
 /** The queues of tasks. A `queue` has the form `namespace/name`. */
 export interface QueueOperations {
   /** Called for each stream of a program. Throws CLUSTER_VERSION_TOO_OLD. The caller passes the stream's first request to `heard`. */
@@ -69,4 +67,26 @@ export interface OpenTask {
   readonly retryInMs: number;
   readonly lastError: string;
   readonly progress: TaskContent | undefined;
+}
+
+export interface TaskContent {
+  readonly contentType: string;
+  readonly content: Uint8Array;
+}
+
+/** How an attempt has ended. A task is `released` if it has not reached the program. */
+export type AttemptEnd =
+  | ({ readonly kind: "succeeded" } & TaskContent)
+  | { readonly kind: "failed" | "rejected" | "interrupted"; readonly error: string }
+  | { readonly kind: "released" };
+
+/** A queue. In the answer of one partition, only the home partition has the programs. */
+export interface QueueInfo {
+  readonly queue: string;
+  readonly waiting: number;
+  readonly running: number;
+  readonly oldestWaitingMs: number;
+  readonly programs: number;
+  readonly slots: number;
+  readonly queueSlots: number;
 }

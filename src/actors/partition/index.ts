@@ -94,13 +94,11 @@ export {
 } from "./state/turn-index.ts";
 export { TURN_METRICS_LENGTH, turnCounts } from "./state/turn-metrics.ts";
 export {
-  type AttemptEnd,
   CLAIM_TASKS_MAX,
   type ClaimAnswer,
   type ClaimedTask,
   type LeaseReport,
   type ProgramStatus,
-  type TaskContent,
   type TaskFacts,
   type TaskPoll,
 } from "./tasks/task-protocol.ts";

@@ -1,7 +1,11 @@
 /** The methods that list queues and tasks, and the requests of ServeTasks, whose stream ../grpc/task-stream.ts serves. */
-import type { OfferedTask, ProgramOffer } from "../../actors/contract/index.ts";
+import type {
+  AttemptEnd,
+  OfferedTask,
+  ProgramOffer,
+  TaskContent,
+} from "../../actors/contract/index.ts";
 import { QUEUE_NAME, QUEUE_NAME_RULE, splitAgent } from "../../actors/message/index.ts";
-import type { AttemptEnd, TaskContent } from "../../actors/partition/index.ts";
 import { asCaxtonError, type Finding, shortenMiddle } from "../../base/errors.ts";
 import { KIB } from "../../base/quantities/units.ts";
 import {
@@ -121,7 +125,8 @@ function contentOf(report: TaskReport, bytesMax: number, limit: string): TaskCon
 }
 
 export function encodeTask({ progress, timeoutMs, traceparent = "", ...task }: OfferedTask): Task {
-  const isLimited = timeoutMs <= Number.MAX_SAFE_INTEGER;
+  // An ask without a timeout has the highest safe integer as its deadline.
+  const isLimited = timeoutMs < Number.MAX_SAFE_INTEGER / 2;
   const limitMs = isLimited ? Math.max(1, Math.floor(timeoutMs)) : 0;
   return { ...task, ...encodeProgress(progress), timeoutMs: limitMs, traceparent };
 }

@@ -6,15 +6,19 @@
  * 2. Renewals don't wait behind progress and results, which need a commit.
  * 3. A task that was claimed and can't be delivered is released, which costs it no attempt.
  */
-import type { ProgramEvents, ProgramOffer, ProgramSession } from "../../actors/contract/index.ts";
+import type {
+  AttemptEnd,
+  ProgramEvents,
+  ProgramOffer,
+  ProgramSession,
+  TaskContent,
+} from "../../actors/contract/index.ts";
 import { decodeMessage, hashAddressText, plainAddress } from "../../actors/message/index.ts";
 import {
-  type AttemptEnd,
   CLAIM_TASKS_MAX,
   type ClaimAnswer,
   type ClaimedTask,
   type LeaseReport,
-  type TaskContent,
 } from "../../actors/partition/index.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { coalesce } from "../../base/coalesce.ts";

@@ -1,5 +1,6 @@
 import { keyOfCall } from "../../actors/log/index.ts";
-import type { TaskContent, TaskFacts } from "../../actors/partition/index.ts";
+import type { TaskContent } from "../../actors/contract/index.ts";
+import type { TaskFacts } from "../../actors/partition/index.ts";
 import type { QueuePorts } from "./queue-ports.ts";
 
 /** Converts what a partition knows of a task for programs and operators. */

@@ -4,8 +4,9 @@
  * Nothing here is logged: programs repeat their status. A new owner may not have heard from all of them, so it grants no slot before it has
  * a **census**, which lists the running attempts in all partitions.
  */
+import type { QueueInfo } from "../../contract/queues.ts";
 import { maxOf, minOf, sum } from "../../../base/collections/long-lists.ts";
-import type { ProgramAnswer, ProgramAttempts, ProgramStatus, QueueInfo } from "./task-protocol.ts";
+import type { ProgramAnswer, ProgramAttempts, ProgramStatus } from "./task-protocol.ts";
 
 /** Time without a status after which a program no longer counts as serving. Its slots stay in use for as long as its leases. */
 const SERVING_MS = 10_000;

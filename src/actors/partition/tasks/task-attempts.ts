@@ -5,6 +5,7 @@
  * 1. Only a report with the lease of the running attempt counts, and only the first final one.
  * 2. Progress and final reports are answered when they are durable.
  */
+import type { AttemptEnd, TaskContent } from "../../contract/queues.ts";
 import { asBuffer } from "../../../base/bytes.ts";
 import { LOG_WARN } from "../../contract/watch.ts";
 import { retryDelayOf } from "../../message/task-rules.ts";
@@ -12,9 +13,9 @@ import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import { shortReason } from "../state/availability.ts";
 import type { TaskControl } from "../state/pending-task.ts";
-import type { AttemptEnd, LeaseReport, LeaseReports, TaskContent } from "./task-protocol.ts";
-import type { QueuedTask } from "./task-queue.ts";
-import { namesOf, type TaskQueues } from "./task-queues.ts";
+import type { LeaseReport, LeaseReports } from "./task-protocol.ts";
+import { namesOf, type QueuedTask } from "./task-queue.ts";
+import type { TaskQueues } from "./task-queues.ts";
 
 /** Least time that a program has to find the new owner of a partition. */
 const INHERITED_LEASE_MS_MIN = 30_000;

@@ -1,4 +1,5 @@
 /** The queries by which the node of a task program works with the partitions. All need cluster version 12. A `queue` has the form `namespace/name`. */
+import type { AttemptEnd, QueueInfo, TaskContent } from "../../contract/queues.ts";
 import type { Claim, TaskProgress } from "../state/pending-task.ts";
 
 /** The longest time for which a partition holds a `task-poll`. It is below the timeout of calls between nodes. */
@@ -41,17 +42,6 @@ export interface ClaimAnswer {
   readonly ready: number;
 }
 
-export interface TaskContent {
-  readonly contentType: string;
-  readonly content: Uint8Array;
-}
-
-/** How an attempt has ended. A task is `released` if it has not reached the program. */
-export type AttemptEnd =
-  | ({ readonly kind: "succeeded" } & TaskContent)
-  | { readonly kind: "failed" | "rejected" | "interrupted"; readonly error: string }
-  | { readonly kind: "released" };
-
 export interface LeaseReport extends Omit<Claim, "program"> {
   readonly ask: number;
   /** Makes the lease end after this time. */
@@ -91,16 +81,6 @@ export type ProgramAnswer =
   | { readonly kind: "needs-census" }
   /** `free` is negative if more slots are in use than the limit allows. */
   | { readonly kind: "limited"; readonly free: number };
-
-/** A queue. In the answer of one partition, only the home partition has the programs. */
-export interface QueueInfo extends OfQueue {
-  readonly waiting: number;
-  readonly running: number;
-  readonly oldestWaitingMs: number;
-  readonly programs: number;
-  readonly slots: number;
-  readonly queueSlots: number;
-}
 
 export interface ListedTask extends TaskFacts {
   readonly sender: string;

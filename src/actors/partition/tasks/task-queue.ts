@@ -1,7 +1,7 @@
 /** The tasks of one queue in one partition, as its owner keeps them in memory. Actors take turns, and the tasks of one actor start in their order. */
 import type { TaskRules } from "../../message/task-rules.ts";
 import type { Actor, PendingAsk } from "../state/actor.ts";
-import type { Claim, PendingTask } from "../state/pending-task.ts";
+import type { Claim, PendingTask, TaskControl } from "../state/pending-task.ts";
 
 export interface QueuedTask {
   readonly ask: PendingAsk;
@@ -83,4 +83,12 @@ export class TaskQueue {
 
 function keyOf({ program, stream, claim }: Claim): string {
   return `${stream} ${claim} ${program}`;
+}
+
+/** Returns the fields by which an entry names its tasks. */
+export function namesOf(
+  { name }: TaskQueue,
+  tasks: readonly QueuedTask[],
+): Pick<TaskControl, "queue" | "asks"> {
+  return { queue: name, asks: tasks.map(({ ask }) => ask.number) };
 }

@@ -5,6 +5,7 @@
  * 1. A program gets a task only when the entry that starts its attempt is durable.
  * 2. The callbacks of the state can come in the middle of a turn's entry, so they leave all writing to `tick`.
  */
+import type { TaskContent } from "../../contract/queues.ts";
 import { MinHeap } from "../../../base/collections/heap.ts";
 import { Queue } from "../../../base/collections/queue.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
@@ -26,8 +27,8 @@ import { unavailabilityOf } from "../state/availability.ts";
 import { applyTaskControl, type TaskControl } from "../state/pending-task.ts";
 import { QueuePrograms } from "./queue-programs.ts";
 import { TaskAttempts } from "./task-attempts.ts";
-import type { ClaimAnswer, TaskClaim, TaskContent, TaskPoll } from "./task-protocol.ts";
-import { type QueuedTask, TaskQueue } from "./task-queue.ts";
+import type { ClaimAnswer, TaskClaim, TaskPoll } from "./task-protocol.ts";
+import { namesOf, type QueuedTask, TaskQueue } from "./task-queue.ts";
 import { claimedOf } from "./task-views.ts";
 import { TaskPolls } from "./task-polls.ts";
 
@@ -282,12 +283,4 @@ export class TaskQueues {
   #isOpen(ask: PendingAsk): boolean {
     return this.#host.state.asks.get(ask.number) === ask;
   }
-}
-
-/** Returns the fields by which an entry names its tasks. */
-export function namesOf(
-  { name }: TaskQueue,
-  tasks: readonly QueuedTask[],
-): Pick<TaskControl, "queue" | "asks"> {
-  return { queue: name, asks: tasks.map(({ ask }) => ask.number) };
 }

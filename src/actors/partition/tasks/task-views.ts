@@ -1,13 +1,8 @@
 /** Describes a partition's tasks and queues, for programs and operators. */
+import type { QueueInfo } from "../../contract/queues.ts";
 import { idOf } from "../../message/envelope.ts";
 import type { PartitionProcessor } from "../processor.ts";
-import type {
-  ClaimedTask,
-  ListedTask,
-  ProgramAttempts,
-  QueueInfo,
-  TaskFacts,
-} from "./task-protocol.ts";
+import type { ClaimedTask, ListedTask, ProgramAttempts, TaskFacts } from "./task-protocol.ts";
 import type { QueuedTask } from "./task-queue.ts";
 
 function factsOf({ task, ownKey }: QueuedTask): TaskFacts {
