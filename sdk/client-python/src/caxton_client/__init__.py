@@ -1,6 +1,7 @@
 """The client library for Caxton: `Client` for threads, and `AsyncClient` for asyncio."""
 
 from ._async_client import AsyncClient, AsyncReplyStream, AsyncSubscription
+from ._async_tasks import AsyncTaskServer
 from ._errors import (
     AbortedError,
     AlreadyExistsError,
@@ -17,6 +18,8 @@ from ._errors import (
 )
 from ._messages import Content, Event, MessageOptions, Reply
 from ._sync_client import Client, ReplyStream, Subscription
+from ._sync_tasks import TaskServer
+from ._task_attempt import Task, TaskInterruption, TaskRejection
 from .v1.message_pb2 import CancelOutcome
 
 __all__ = [
@@ -25,6 +28,7 @@ __all__ = [
     "AsyncClient",
     "AsyncReplyStream",
     "AsyncSubscription",
+    "AsyncTaskServer",
     "CancelOutcome",
     "CaxtonError",
     "Client",
@@ -41,6 +45,10 @@ __all__ = [
     "ReplyStream",
     "ResourceExhaustedError",
     "Subscription",
+    "Task",
+    "TaskInterruption",
+    "TaskRejection",
+    "TaskServer",
     "UnauthenticatedError",
     "UnavailableError",
 ]

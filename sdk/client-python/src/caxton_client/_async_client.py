@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Awaitable, Callable, Iterable
 from typing import TYPE_CHECKING
 
 from ._async_calls import Stream
+from ._async_tasks import AsyncTaskServer
 from ._async_transport import AsyncTransport
 from ._connection import Connection, Token
 from ._endpoints import nodes_of
 from ._message_calls import MessageCalls
 from ._messages import Content, Event, MessageOptions, Reply, filter_of, outgoing, reply_of
 from ._streams import Events, Parts
+from ._task_attempt import Task
+from ._task_leases import offer_of
 from .v1._async_services import Services
 from .v1.message_pb2 import CancelOutcome, SendMessageResponse
 
@@ -101,6 +104,18 @@ class AsyncClient(Services):
         events = Events(self._connection, filter_of(address, performatives, conversation_id, resume_token))
         await events.open(self._connection.attempts())
         return AsyncSubscription(events)
+
+    def serve(
+        self,
+        queue: str,
+        handler: Callable[[Task], Awaitable[object]],
+        *,
+        slots: int = 10,
+        queue_slots: int | None = None,
+        lease: float | None = None,
+    ) -> AsyncTaskServer:
+        """Like `Client.serve`, but runs each handler as a task of the event loop, which also renews the leases."""
+        return AsyncTaskServer(self._connection, offer_of(queue, slots, queue_slots, lease), handler)
 
     async def close(self) -> None:
         """Closes the connections. Calls and streams in flight raise ClosedError."""

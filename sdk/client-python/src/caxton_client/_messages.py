@@ -63,7 +63,7 @@ class Event(Content):
 
 def outgoing(to: str, content: object, client: str, options: MessageOptions) -> OutgoingMessage:
     try:
-        payload, content_type = _encoded(content)
+        payload, content_type = encoded(content)
     except (TypeError, ValueError, RecursionError) as error:
         vars(error)["code"] = "INVALID_CONTENT"
         raise
@@ -73,7 +73,7 @@ def outgoing(to: str, content: object, client: str, options: MessageOptions) -> 
     return message
 
 
-def _encoded(content: object) -> tuple[bytes, str]:
+def encoded(content: object) -> tuple[bytes, str]:
     if isinstance(content, str):
         return content.encode(), "text/plain"
     if isinstance(content, bytes | bytearray | memoryview):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import atexit
 import os
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 from weakref import WeakKeyDictionary
 
@@ -14,7 +14,10 @@ from ._message_calls import MessageCalls
 from ._messages import Content, Event, MessageOptions, Reply, filter_of, outgoing, reply_of
 from ._streams import Events, Parts
 from ._sync_calls import Stream
+from ._sync_tasks import TaskServer
 from ._sync_transport import SyncTransport, run
+from ._task_attempt import Task
+from ._task_leases import offer_of
 from .v1._sync_services import Services
 from .v1.message_pb2 import CancelOutcome, SendMessageResponse
 
@@ -123,6 +126,26 @@ class Client(Services):
         events = Events(self._connection, filter_of(address, performatives, conversation_id, resume_token))
         run(events.open(self._connection.attempts()))
         return Subscription(events)
+
+    def serve(
+        self,
+        queue: str,
+        handler: Callable[[Task], object],
+        *,
+        slots: int = 10,
+        queue_slots: int | None = None,
+        lease: float | None = None,
+    ) -> TaskServer:
+        """Starts to run the tasks of a queue, whose name has the form namespace/name, each in a thread of its own.
+
+        Args:
+            handler: Returns the result, which is encoded like the content of a message. An error fails the attempt.
+            slots: Tasks that this program runs at once.
+            queue_slots: Tasks that all programs of the queue run at once. If programs differ, the lowest limit counts.
+            lease: Seconds without a renewal after which an attempt counts as lost. By default 30, but only 5 once the
+                node has seen the connection break.
+        """
+        return TaskServer(self._connection, offer_of(queue, slots, queue_slots, lease), handler)
 
     def close(self) -> None:
         """Closes the connections. Calls and streams in flight raise ClosedError."""

@@ -1,0 +1,121 @@
+"""One attempt at a task, from the call of the program's handler to its final report."""
+
+import logging
+import threading
+import traceback
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+from ._messages import Content, encoded
+from .v1 import task_pb2
+from .v1.message_pb2 import Message
+from .v1.task_pb2 import TaskReport
+
+PROGRESS_BYTES_MAX = 16 * 1024
+ERROR_CHARACTERS_MAX = 2000
+
+log = logging.getLogger("caxton_client")
+
+
+class TaskRejection(Exception):
+    """Raised by a handler to fail its task without a retry. The agent gets TASK_REJECTED with the error's text."""
+
+
+class TaskInterruption(Exception):
+    """Raised by a handler whose work was cut off, and so may have taken effect."""
+
+
+@dataclass(frozen=True)
+class Task(Content):
+    """The input of a task, and the facts of this attempt."""
+
+    content_type: str
+    idempotency_key: str
+    """The same in all attempts. Store it with the task's effect, so that a retry can detect that the work is done."""
+    attempt: int
+    """1 for the first attempt."""
+    sender: str
+    """Address of the actor that waits for the result."""
+    timeout: float | None
+    """Seconds from the start after which the node ends the attempt."""
+    traceparent: str | None
+    """W3C trace context, if the task is traced."""
+    last_progress: Content | None
+    """The newest progress of earlier attempts."""
+    cancelled: threading.Event
+    """Set when the task is cancelled, when its time is over, or when its lease can't be renewed."""
+    _report: Callable[[bytes, str], None] = field(repr=False)
+
+    def progress(self, content: object) -> None:
+        """Reports progress of at most 16 KiB to the agent and to later attempts. Any thread may call it."""
+        payload, content_type = encoded(content)
+        if len(payload) > PROGRESS_BYTES_MAX:
+            raise ValueError(f"Progress can have {PROGRESS_BYTES_MAX} bytes, not {len(payload)}.")
+        self._report(payload, content_type)
+
+
+class Attempt:
+    def __init__(
+        self, offered: task_pb2.Task, result_bytes_max: int, now: float, report: Callable[[TaskReport], None]
+    ) -> None:
+        self._lease, self._result_bytes_max, self._report = offered.lease, result_bytes_max, report
+        self.renewed = now
+        """Time of the task or of its newest renewal."""
+        self.progress: TaskReport | None = None
+        """The newest progress, until it is written."""
+        self.final: TaskReport | None = None
+        self.writes = 0
+        """Number of streams on which `final` was written."""
+        self.interrupt: Callable[[], object] = lambda: None
+        """Stops the handler, if it can be stopped from outside."""
+        progress = Message(content=offered.progress, content_type=offered.progress_content_type)
+        self.task = Task(
+            Message(content=offered.content, content_type=offered.content_type, sender=offered.sender),
+            content_type=offered.content_type,
+            idempotency_key=offered.idempotency_key,
+            attempt=offered.attempt,
+            sender=offered.sender,
+            timeout=offered.timeout_ms / 1000 or None,
+            traceparent=offered.traceparent or None,
+            last_progress=Content(progress) if progress.content_type else None,
+            cancelled=threading.Event(),
+            _report=lambda *content: self._deliver(task_pb2.TASK_REPORT_KIND_PROGRESS, *content),
+        )
+
+    def abort(self) -> None:
+        if self.final is None and not self.task.cancelled.is_set():
+            self.task.cancelled.set()
+            self.interrupt()
+
+    def returned(self, result: object) -> None:
+        try:
+            payload, content_type = encoded("" if result is None else result)
+            if len(payload) > (limit := self._result_bytes_max):
+                raise ValueError(f"The content has {len(payload)} bytes; limits.messageBytesMax is {limit}.")
+        except Exception as error:
+            # A retry would repeat the work, and fail in the same way.
+            self.raised(TaskRejection(f"it has run, but its result is refused: {_text_of(error)}"))
+        else:
+            self._deliver(task_pb2.TASK_REPORT_KIND_SUCCEEDED, payload, content_type)
+
+    def raised(self, error: BaseException) -> None:
+        if isinstance(error, TaskRejection):
+            kind = task_pb2.TASK_REPORT_KIND_REJECTED
+        elif isinstance(error, TaskInterruption) or self.task.cancelled.is_set():
+            kind = task_pb2.TASK_REPORT_KIND_INTERRUPTED
+        else:
+            kind = task_pb2.TASK_REPORT_KIND_FAILED
+            # The agent gets only the text, without the traceback.
+            log.warning("attempt %d at task %s failed", self.task.attempt, self.task.idempotency_key, exc_info=error)
+        text = _text_of(error)[:ERROR_CHARACTERS_MAX].encode(errors="replace").decode()
+        self._report(TaskReport(lease=self._lease, kind=kind, error=text))
+
+    def _deliver(self, kind: task_pb2.TaskReportKind, content: bytes, content_type: str) -> None:
+        self._report(TaskReport(lease=self._lease, kind=kind, content=content, content_type=content_type))
+
+
+def _text_of(error: BaseException) -> str:
+    # Unlike str(), this survives an error whose __str__ raises.
+    text = "".join(traceback.format_exception_only(error)).strip()
+    is_plain = isinstance(error, TaskRejection | TaskInterruption)
+    return (is_plain and text.partition(": ")[2]) or text

@@ -1,0 +1,142 @@
+"""The state of a program that serves a queue, without I/O or a clock. ServeTasks in task.proto has the rules.
+
+It owns the attempts, from their task until a node has answered their final report. They outlast the streams. The
+caller provides the lock.
+"""
+
+import math
+import os
+import re
+import secrets
+import socket
+
+from ._task_attempt import Attempt
+from .v1.task_pb2 import TASK_REPORT_KIND_PROGRESS, ServeTasksRequest, ServeTasksResponse, TaskReport, TaskTerms
+
+LEASE_DEFAULT = 30.0
+REPORTS_MAX = 1000
+REQUEST_BYTES = 1024 * 1024
+
+
+def offer_of(queue: str, slots: int, queue_slots: int | None, lease: float | None) -> ServeTasksRequest:
+    if queue.count("/") != 1:
+        raise ValueError(f'A queue is named namespace/name, not "{queue}"')
+    if lease is not None and not 1 <= lease <= 86_400:
+        raise ValueError(f"lease must be 1 to 86400 seconds, found {lease}")
+    namespace, name = queue.split("/")
+    host = re.sub(r"[^\w.-]", "", socket.gethostname(), flags=re.ASCII)[:64]
+    program = f"{host}-{os.getpid()}-{secrets.token_hex(4)}"
+    lease_ms = round((lease or 0) * 1000)
+    return ServeTasksRequest(
+        namespace=namespace, queue=name, program=program, slots=slots, queue_slots=queue_slots, lease_ms=lease_ms
+    )
+
+
+class Leases:
+    def __init__(self, offer: ServeTasksRequest) -> None:
+        self._offer = offer
+        self._lease = offer.lease_ms / 1000 or LEASE_DEFAULT
+        self.attempts: dict[str, Attempt] = {}
+        # Attempts with a report that is not written on the present stream.
+        self._due: dict[str, Attempt] = {}
+        # Leases whose final report is written on the present stream.
+        self._written: set[str] = set()
+        self._heard = self._heartbeat_at = math.inf
+        self._is_draining = False
+        self.is_aborting = False
+        self.terms: TaskTerms | None = None
+        """Set when the present stream's node has sent them."""
+
+    @property
+    def is_done(self) -> bool:
+        """True when the program has stopped. It starts no task after that."""
+        return self._is_draining and not self.attempts
+
+    def stop(self, abort: bool) -> None:
+        self._is_draining, self._heartbeat_at = True, -math.inf
+        self.is_aborting = self.is_aborting or abort
+        if abort:
+            for attempt in list(self.attempts.values()):
+                attempt.abort()
+
+    def opened(self, now: float) -> ServeTasksRequest:
+        """Returns the first request of a new stream."""
+        self._heard, self._due = now, dict(self.attempts)
+        self._written.clear()
+        self._offer.stream += 1
+        request = self._heartbeat()
+        request.MergeFrom(self._offer)
+        return request
+
+    def ended(self) -> bool:
+        """Returns whether the node had admitted the stream."""
+        terms, self.terms, self._heard = self.terms, None, math.inf
+        return terms is not None
+
+    def received(self, response: ServeTasksResponse, now: float) -> int:
+        """Takes all of a response but its tasks. Returns the number of attempts whose end came too late."""
+        self._heard, late = now, 0
+        if response.HasField("terms"):
+            self.terms = response.terms
+            self._heartbeat_at = now if self._is_draining else now + self.terms.heartbeat_ms / 1000
+        for lease in response.renewed:
+            if attempt := self.attempts.get(lease):
+                attempt.renewed = now
+        for lease in response.stop:
+            if attempt := self.attempts.get(lease):
+                attempt.abort()
+        for lease in response.refused:
+            if attempt := self.attempts.get(lease):
+                late += attempt.writes == 1 and not attempt.task.cancelled.is_set()
+        for lease in [*response.accepted, *response.refused]:
+            self.attempts.pop(lease, None)
+            self._written.discard(lease)
+        return late
+
+    def report(self, report: TaskReport) -> None:
+        attempt = self.attempts.get(report.lease)
+        if attempt is None or attempt.final is not None:
+            return
+        if report.kind == TASK_REPORT_KIND_PROGRESS:
+            attempt.progress = report
+        else:
+            attempt.final = report
+        self._due[report.lease] = attempt
+
+    def next_request(self, now: float) -> ServeTasksRequest | None:
+        """Returns a request that the caller must write on the present stream, if one is due."""
+        if self.terms is None and not self._is_draining:
+            return None
+        if now >= self._heartbeat_at:
+            self._heartbeat_at = now + self.terms.heartbeat_ms / 1000 if self.terms else math.inf
+            return self._heartbeat()
+        reports: list[TaskReport] = []
+        size = 0
+        while self.terms and self._due:
+            lease, attempt = next(iter(self._due.items()))
+            own = [report for report in (attempt.progress, attempt.final) if report is not None]
+            size += sum(report.ByteSize() for report in own)
+            if reports and (size > REQUEST_BYTES or len(reports) + len(own) > REPORTS_MAX):
+                break
+            if size > REQUEST_BYTES and len(own) > 1:
+                # A large result needs a request of its own.
+                attempt.progress = None
+                return ServeTasksRequest(reports=own[:1])
+            reports += own
+            del self._due[lease]
+            attempt.progress = None
+            if attempt.final is not None:
+                attempt.writes += 1
+                self._written.add(lease)
+        return ServeTasksRequest(reports=reports) if reports else None
+
+    def check(self, now: float) -> bool:
+        """Aborts the attempts whose lease has lapsed. Returns True if the present stream's node is silent."""
+        for attempt in self.attempts.values():
+            if now - attempt.renewed > self._lease:
+                attempt.abort()
+        return now - self._heard > self._lease / 2
+
+    def _heartbeat(self) -> ServeTasksRequest:
+        held = [lease for lease in self.attempts if lease not in self._written]
+        return ServeTasksRequest(held=held, draining=self._is_draining)
