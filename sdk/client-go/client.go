@@ -37,6 +37,7 @@ type Client struct {
 	Secrets     caxtonv1.SecretServiceClient
 	State       caxtonv1.StateServiceClient
 	Supervisor  caxtonv1.SupervisorServiceClient
+	Tasks       caxtonv1.TaskServiceClient
 	Tokens      caxtonv1.TokenServiceClient
 
 	channel *channel
@@ -125,6 +126,7 @@ func New(endpoints string, options ...Option) (*Client, error) {
 		Secrets:     caxtonv1.NewSecretServiceClient(ch),
 		State:       caxtonv1.NewStateServiceClient(ch),
 		Supervisor:  caxtonv1.NewSupervisorServiceClient(ch),
+		Tasks:       caxtonv1.NewTaskServiceClient(ch),
 		Tokens:      caxtonv1.NewTokenServiceClient(ch),
 		channel:     ch,
 	}, nil

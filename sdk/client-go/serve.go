@@ -1,0 +1,342 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"os"
+	"regexp"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/proto"
+
+	"caxton/client/caxtonv1"
+)
+
+const (
+	leaseDefault = 30 * time.Second
+	reportsMax   = 1000
+	requestBytes = 1024 * 1024
+	// reopenDelayMax is below the 5 s that leases last after a stream has broken.
+	reopenDelayMax = time.Second
+	// leaseCheck is the time between the checks for a due heartbeat and for lapsed leases.
+	leaseCheck = 100 * time.Millisecond
+)
+
+// The causes of the end of a handler's context.
+var (
+	errTaskEnded = errors.New("the task was cancelled, or its time is over")
+	errLeaseLost = errors.New("the task's lease could not be renewed")
+	errStopping  = errors.New("the program is stopping")
+)
+
+type serveSettings struct {
+	slots, queueSlots int
+	lease, abortAfter time.Duration
+	onReady           func()
+	logger            *slog.Logger
+}
+
+// ServeOption is an option of [Client.Serve].
+type ServeOption func(*serveSettings)
+
+// Slots sets the number of tasks that this program runs at once. The default is 10.
+func Slots(count int) ServeOption { return func(s *serveSettings) { s.slots = count } }
+
+// QueueSlots limits the tasks that all programs of the queue run at once. If programs differ, the lowest limit counts.
+func QueueSlots(count int) ServeOption { return func(s *serveSettings) { s.queueSlots = count } }
+
+// Lease sets the time without a renewal after which an attempt counts as lost. The default is 30 seconds, but only 5
+// once the node has seen the connection break.
+func Lease(lease time.Duration) ServeOption { return func(s *serveSettings) { s.lease = lease } }
+
+// AbortAfter cancels the contexts of the handlers that still run this long after the context of Serve has ended. By
+// default, they may finish.
+func AbortAfter(grace time.Duration) ServeOption {
+	return func(s *serveSettings) { s.abortAfter = grace }
+}
+
+// OnReady lets Serve call ready, in a goroutine of its own, when a node has first admitted the program.
+func OnReady(ready func()) ServeOption { return func(s *serveSettings) { s.onReady = ready } }
+
+// LogTo sets the logger for problems that don't end Serve: a lost connection, a panic of a handler, or a result that
+// came too late. The default is [slog.Default].
+func LogTo(logger *slog.Logger) ServeOption { return func(s *serveSettings) { s.logger = logger } }
+
+// Serve runs the tasks of a queue, whose name has the form namespace/name, each in a goroutine of its own.
+//
+// When ctx ends, Serve takes no further tasks, and returns nil once the running ones have ended and their results are
+// durable. [Client.Close] cancels the handlers, and lets Serve return nil at once. Serve waits for any outage, and
+// fails only if a node refuses the program for good, such as for a missing permission.
+func (c *Client) Serve(ctx context.Context, queue string, handler TaskHandler, options ...ServeOption) error {
+	s := serveSettings{slots: 10, abortAfter: math.MaxInt64, logger: slog.Default()}
+	for _, option := range options {
+		option(&s)
+	}
+	offer, err := s.offer(queue)
+	if err != nil {
+		return err
+	}
+	s.lease, s.logger = cmp.Or(s.lease, leaseDefault), s.logger.With("queue", queue)
+	// The streams and the handlers outlast ctx.
+	lifetime, end := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer end(errStopping)
+	server := &queueServer{
+		serveSettings: s, channel: c.channel, offer: offer, handler: handler,
+		reports: make(chan *caxtonv1.TaskReport), attempts: map[string]*taskAttempt{}, due: map[string]*taskAttempt{},
+	}
+	return server.run(lifetime, ctx.Done())
+}
+
+func (s serveSettings) offer(queue string) (*caxtonv1.ServeTasksRequest, error) {
+	namespace, name, _ := strings.Cut(strings.ToValidUTF8(queue, "?"), "/")
+	switch {
+	case strings.Count(queue, "/") != 1:
+		return nil, fmt.Errorf("a queue is named namespace/name, not %q", queue)
+	case min(s.slots, s.queueSlots) < 0 || max(s.slots, s.queueSlots) > math.MaxInt32:
+		return nil, fmt.Errorf("the slots are out of range: Slots is %d, and QueueSlots is %d", s.slots, s.queueSlots)
+	case s.lease != 0 && s.lease < time.Second || s.lease > 24*time.Hour:
+		return nil, fmt.Errorf("a lease needs 1s to 24h, found %s", s.lease)
+	}
+	host, _ := os.Hostname()
+	host = regexp.MustCompile(`[^\w.-]`).ReplaceAllString(host, "")
+	return &caxtonv1.ServeTasksRequest{
+		Namespace: namespace, Queue: name, Program: fmt.Sprintf("%.64s-%d-%08x", host, os.Getpid(), rand.Uint32()),
+		Slots: uint32(s.slots), QueueSlots: uint32(s.queueSlots), LeaseMs: uint32(s.lease.Milliseconds()),
+	}, nil
+}
+
+type taskAttempt struct {
+	ctx   context.Context
+	abort context.CancelCauseFunc
+	// renewed is the time of the task or of its newest renewal.
+	renewed time.Time
+	// progress is the newest progress, until it is written. final is set when the handler has ended.
+	progress, final *caxtonv1.TaskReport
+	// writtenOn is the last stream on which final was written, and writes is the number of such streams.
+	writtenOn *taskStream
+	writes    int
+}
+
+// queueServer owns the attempts, from their task until a node has answered their final report. They outlast the
+// streams. Only the goroutine of Serve uses the fields. ServeTasks in task.proto has the rules.
+type queueServer struct {
+	serveSettings
+	channel  *channel
+	offer    *caxtonv1.ServeTasksRequest
+	handler  TaskHandler
+	reports  chan *caxtonv1.TaskReport
+	stream   *taskStream
+	attempts map[string]*taskAttempt
+	// due has the attempts with a report that is not written on the present stream.
+	due map[string]*taskAttempt
+	// failures counts the streams that have ended since the last admission.
+	failures   int
+	isDraining bool
+}
+
+func (q *queueServer) run(ctx context.Context, stop <-chan struct{}) error {
+	handlers, abortAll := context.WithCancelCause(ctx)
+	defer abortAll(errStopping)
+	checks := time.NewTicker(leaseCheck)
+	defer checks.Stop()
+	var abort <-chan time.Time
+	q.stream = openTaskStream(ctx, q.channel, 0, q.lease/2)
+	// A stream that has begun is closed properly, so that the node does not count attempts that were on their way.
+	for !q.isDone() || q.stream.hasBegun {
+		select {
+		case <-stop:
+			stop, abort = nil, time.After(q.abortAfter)
+			q.isDraining, q.stream.heartbeatAt = true, time.Time{}
+		case <-abort:
+			abortAll(errStopping)
+		case <-q.channel.closed:
+			return nil
+		case <-q.stream.writable:
+			q.stream.isIdle = true
+		case response := <-q.stream.responses:
+			q.received(response)
+			for _, task := range response.Tasks {
+				if !q.isDone() {
+					q.start(handlers, ctx.Done(), task)
+				}
+			}
+		case err := <-q.stream.ended:
+			if q.isDone() || q.channel.isClosed() {
+				return nil
+			}
+			if err := q.reopen(ctx, err); err != nil {
+				return err
+			}
+		case report := <-q.reports:
+			q.keep(report)
+		case <-checks.C:
+			for _, attempt := range q.attempts {
+				if attempt.final == nil && time.Since(attempt.renewed) > q.lease {
+					attempt.abort(errLeaseLost)
+				}
+			}
+		}
+		q.write()
+	}
+	return nil
+}
+
+// isDone is true when the program has stopped. It starts no task after that.
+func (q *queueServer) isDone() bool { return q.isDraining && len(q.attempts) == 0 }
+
+// reopen replaces the stream that has ended with err, or returns err if another stream would not help.
+func (q *queueServer) reopen(ctx context.Context, err error) error {
+	e, ok := errors.AsType[*Error](err)
+	if !ok {
+		return err
+	}
+	mayPass := e.Retryable || e.Status == codes.Unavailable || e.Status == codes.DeadlineExceeded
+	if e.Status == codes.Unauthenticated {
+		// A node ends a stream when its token expires. If the next token is refused too, the stream is not admitted.
+		mayPass = q.stream.terms != nil && q.channel.tokenSource != nil
+	}
+	if !mayPass {
+		return err
+	}
+	if q.failures++; q.failures == 2 {
+		q.logger.Warn("can't reach a node, and keeps trying", "error", err)
+	}
+	delay := min(reopenDelayMax, backoffFirst<<min(q.failures-1, 10))
+	q.stream = openTaskStream(ctx, q.channel, delay/2+rand.N(delay/2), q.lease/2)
+	maps.Copy(q.due, q.attempts)
+	return nil
+}
+
+func (q *queueServer) received(response *caxtonv1.ServeTasksResponse) {
+	if response.Terms != nil {
+		q.stream.terms, q.failures = response.Terms, 0
+		if q.onReady != nil {
+			go q.onReady()
+			q.onReady = nil
+		}
+	}
+	for _, lease := range response.Renewed {
+		if attempt := q.attempts[lease]; attempt != nil {
+			attempt.renewed = time.Now()
+		}
+	}
+	for _, lease := range response.Stop {
+		if attempt := q.attempts[lease]; attempt != nil && attempt.final == nil {
+			attempt.abort(errTaskEnded)
+		}
+	}
+	for _, lease := range response.Refused {
+		if attempt := q.attempts[lease]; attempt != nil && attempt.writes == 1 && attempt.ctx.Err() == nil {
+			q.logger.Warn("the end of an attempt came too late: its lease was lost, or its task had ended")
+		}
+	}
+	for _, lease := range append(response.Accepted, response.Refused...) {
+		if attempt := q.attempts[lease]; attempt != nil {
+			attempt.abort(nil)
+			delete(q.attempts, lease)
+		}
+	}
+}
+
+// start runs the handler. Its reports are dropped once ended is closed.
+func (q *queueServer) start(ctx context.Context, ended <-chan struct{}, offered *caxtonv1.Task) {
+	attempt := &taskAttempt{renewed: time.Now()}
+	attempt.ctx, attempt.abort = context.WithCancelCause(ctx)
+	q.attempts[offered.Lease] = attempt
+	task := taskOf(offered, func(report *caxtonv1.TaskReport) {
+		report.Lease = offered.Lease
+		select {
+		case q.reports <- report:
+		case <-ended:
+		}
+	})
+	go task.run(attempt.ctx, q.handler, int(q.stream.terms.GetResultBytesMax()), q.logger)
+}
+
+func (q *queueServer) keep(report *caxtonv1.TaskReport) {
+	attempt := q.attempts[report.Lease]
+	if attempt == nil || attempt.final != nil {
+		return
+	}
+	if report.Kind == caxtonv1.TaskReportKind_TASK_REPORT_KIND_PROGRESS {
+		attempt.progress = report
+	} else {
+		attempt.final = report
+	}
+	q.due[report.Lease] = attempt
+}
+
+// write gives an idle writer its next request, if one is due.
+func (q *queueServer) write() {
+	s := q.stream
+	if !s.isIdle {
+		return
+	}
+	var request *caxtonv1.ServeTasksRequest
+	switch {
+	case !s.hasBegun && q.isDone():
+		return
+	case !s.hasBegun:
+		q.offer.Stream++
+		request, s.hasBegun = q.heartbeat(), true
+		proto.Merge(request, q.offer)
+	case s.terms == nil:
+		return
+	case !time.Now().Before(s.heartbeatAt):
+		request = q.heartbeat()
+		s.heartbeatAt = time.Now().Add(time.Duration(s.terms.HeartbeatMs) * time.Millisecond)
+	case q.isDone():
+		request = &caxtonv1.ServeTasksRequest{Done: true}
+	default:
+		if request = q.nextReports(); len(request.Reports) == 0 {
+			return
+		}
+	}
+	s.isIdle = false
+	s.requests <- request
+}
+
+func (q *queueServer) heartbeat() *caxtonv1.ServeTasksRequest {
+	request := &caxtonv1.ServeTasksRequest{Draining: q.isDraining}
+	for lease, attempt := range q.attempts {
+		if attempt.writtenOn != q.stream {
+			request.Held = append(request.Held, lease)
+		}
+	}
+	return request
+}
+
+func (q *queueServer) nextReports() *caxtonv1.ServeTasksRequest {
+	request, size := &caxtonv1.ServeTasksRequest{}, 0
+	add := func(report *caxtonv1.TaskReport) bool {
+		size += proto.Size(report)
+		fits := len(request.Reports) == 0 || size <= requestBytes && len(request.Reports) < reportsMax
+		if fits {
+			request.Reports = append(request.Reports, report)
+		}
+		return fits
+	}
+	for lease, attempt := range q.due {
+		if attempt.progress != nil && !add(attempt.progress) {
+			break
+		}
+		attempt.progress = nil
+		if attempt.final != nil {
+			if !add(attempt.final) {
+				break
+			}
+			attempt.writtenOn = q.stream
+			attempt.writes++
+		}
+		delete(q.due, lease)
+	}
+	return request
+}
