@@ -116,6 +116,16 @@ public final class CaxtonClient implements AutoCloseable {
     return new Subscription(connection, filter, connection.timeout);
   }
 
+  /** Starts to run the tasks of a queue, whose name has the form namespace/name. */
+  public TaskServer serve(String queue, TaskHandler handler) {
+    return serve(queue, ServeOptions.DEFAULT, handler);
+  }
+
+  /** Starts to run the tasks of a queue, with other slots or another lease. */
+  public TaskServer serve(String queue, ServeOptions options, TaskHandler handler) {
+    return new TaskServer(connection, queue, handler, options);
+  }
+
   /** Calls any method of the API, such as {@code AgentServiceGrpc.getListAgentsMethod()}. */
   public <Q, A> A call(MethodDescriptor<Q, A> method, Q request) {
     return Futures.await(callAsync(method, request));

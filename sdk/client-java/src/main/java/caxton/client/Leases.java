@@ -1,0 +1,148 @@
+package caxton.client;
+
+import caxton.v1.ServeTasksRequest;
+import caxton.v1.ServeTasksResponse;
+import caxton.v1.TaskReport;
+import caxton.v1.TaskReportKind;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.Iterator;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.stream.Stream;
+
+/**
+ * Owns the attempts of a {@link TaskServer}, from their task until a node has answered their final
+ * report. They outlast the streams. The lock of the server guards all fields.
+ */
+final class Leases {
+  private static final int REPORTS_MAX = 1000;
+  private static final int REQUEST_BYTES = 1024 * 1024;
+
+  private static final class Attempt {
+    private final Task task;
+
+    /** Time of the task or of its newest renewal. */
+    private long renewedNs = System.nanoTime();
+
+    /** The newest progress, until it is written. */
+    private TaskReport progress;
+
+    /** The final report, once the handler has ended. */
+    private TaskReport end;
+
+    /** True if the final report is written on the present stream. */
+    private boolean isWritten;
+
+    /** Number of streams on which the final report was written. */
+    private int writes;
+
+    Attempt(Task task) {
+      this.task = task;
+    }
+
+    void abort() {
+      if (end == null) {
+        task.cancel();
+      }
+    }
+  }
+
+  private final Map<String, Attempt> attempts = new HashMap<>();
+
+  /** Attempts with a report that is not written on the present stream. */
+  private final Set<Attempt> due = new LinkedHashSet<>();
+
+  boolean isEmpty() {
+    return attempts.isEmpty();
+  }
+
+  void add(String lease, Task task) {
+    attempts.put(lease, new Attempt(task));
+  }
+
+  /** Called when a stream ends. The next one gets the unanswered final reports again. */
+  void forgetWrites() {
+    attempts.values().forEach(attempt -> attempt.isWritten = false);
+    due.addAll(attempts.values());
+  }
+
+  /** Returns the leases to renew. */
+  List<String> held() {
+    return attempts.keySet().stream().filter(lease -> !attempts.get(lease).isWritten).toList();
+  }
+
+  /** Takes the answers of a response. Returns the number of attempts whose end came too late. */
+  long answered(ServeTasksResponse response) {
+    known(response.getRenewedList()).forEach(attempt -> attempt.renewedNs = System.nanoTime());
+    known(response.getStopList()).forEach(Attempt::abort);
+    long late =
+        known(response.getRefusedList())
+            .filter(attempt -> attempt.writes == 1 && !attempt.task.isCancelled())
+            .count();
+    Stream.concat(response.getAcceptedList().stream(), response.getRefusedList().stream())
+        .forEach(attempts::remove);
+    return late;
+  }
+
+  void keep(TaskReport report) {
+    Attempt attempt = attempts.get(report.getLease());
+    if (attempt == null || attempt.end != null) {
+      return;
+    }
+    if (report.getKind() == TaskReportKind.TASK_REPORT_KIND_PROGRESS) {
+      attempt.progress = report;
+    } else {
+      attempt.end = report;
+    }
+    due.add(attempt);
+  }
+
+  boolean hasReports() {
+    return !due.isEmpty();
+  }
+
+  /** Returns a request that the caller must write on the present stream. */
+  ServeTasksRequest takeReports() {
+    ServeTasksRequest.Builder request = ServeTasksRequest.newBuilder();
+    int bytes = 0;
+    for (Iterator<Attempt> each = due.iterator(); each.hasNext(); each.remove()) {
+      Attempt attempt = each.next();
+      for (TaskReport report : new TaskReport[] {attempt.progress, attempt.end}) {
+        if (report == null) {
+          continue;
+        }
+        bytes += report.getSerializedSize();
+        int count = request.getReportsCount();
+        if (count == REPORTS_MAX || count > 0 && bytes > REQUEST_BYTES) {
+          return request.build();
+        }
+        request.addReports(report);
+        attempt.progress = null;
+      }
+      if (attempt.end != null) {
+        attempt.isWritten = true;
+        attempt.writes++;
+      }
+    }
+    return request.build();
+  }
+
+  void abortLapsed(Duration lease) {
+    long nowNs = System.nanoTime();
+    attempts.values().stream()
+        .filter(attempt -> nowNs - attempt.renewedNs > lease.toNanos())
+        .forEach(Attempt::abort);
+  }
+
+  void abortAll() {
+    attempts.values().forEach(Attempt::abort);
+  }
+
+  private Stream<Attempt> known(List<String> leases) {
+    return leases.stream().map(attempts::get).filter(Objects::nonNull);
+  }
+}
