@@ -13,6 +13,7 @@ import { laggingNode, refusingNode, serve } from "./refusing-node.ts";
 import { RETRIES } from "./retry-behaviours.ts";
 import { type Behaviours, countOf, deadEndpoint, proxyOf, range, type Scene } from "./scene.ts";
 import { framesReported, streaming, subscribed } from "./scene.ts";
+import { TASKS_ACROSS_A_KILL } from "./task-behaviours.ts";
 
 const TEXT = 'Grüße, 世界, مرحبا, 🦉 "\\\n\u0000';
 const MODULE = Buffer.from(fixtureModule("adder")).toString("base64");
@@ -426,6 +427,8 @@ export const BEHAVIOURS = {
 
 /** Each begins while its client calls node a. It resolves with a function that goes on after the kill of that node. */
 export const ACROSS_A_KILL: Record<string, (scene: Scene) => Promise<() => Promise<void>>> = {
+  ...TASKS_ACROSS_A_KILL,
+
   async "counts exactly, without an error"(scene) {
     const client = await scene.connect();
     const state = { isKilled: false };

@@ -1,14 +1,21 @@
 /** Runs the list of behaviours against the installed package of each language. All share one cluster, and one kill. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { connect as connectTo } from "../../sdk/client-ts/index.ts";
 import { PATIENTLY } from "../cluster-cases/clients.ts";
+import { type ServerProcess, startServerProcess } from "../support/server.ts";
+import { TaskAgent } from "../support/task-agent.ts";
 import { ACROSS_A_KILL, BEHAVIOURS } from "./behaviours.ts";
 import { Driver } from "./driver.ts";
 import { install, type Language, LANGUAGES, outputOfExample, run } from "./languages.ts";
 import type { Scene } from "./scene.ts";
 import { type SecureCluster, startSecureCluster } from "./secure-cluster.ts";
+import { beginOutage, HELD, serving, TASKS } from "./task-behaviours.ts";
 
 const BEHAVIOUR_MS_MAX = 120_000;
 
@@ -34,12 +41,12 @@ beforeAll(async () => {
 
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-function sceneOf(language: Language): Scene {
+function sceneOf(language: Language, driver = drivers.get(language)!): Scene {
   const name = `${language.name}-${++scenes}-x`;
   const { endpoints, token, certificate } = cluster;
   const usual = { endpoints, token, ca: certificate.cert, inOrder: true };
   const connect: Scene["connect"] = (options) =>
-    drivers.get(language)!.connect({ ...usual, timeoutMs: PATIENTLY.timeout, ...options });
+    driver.connect({ ...usual, timeoutMs: PATIENTLY.timeout, ...options });
   return { ...cluster, name, to: `default/counter/${name}`, folder, connect };
 }
 
@@ -66,6 +73,72 @@ describe.each(LANGUAGES)("$name", { timeout: BEHAVIOUR_MS_MAX }, (language) => {
 
   const { ownTests } = language;
   if (ownTests) test("passes its own tests", () => runProgram(language, ownTests));
+});
+
+// These mostly wait for the server, so all languages run at once.
+describe.each(Object.entries(TASKS))("%s", { timeout: BEHAVIOUR_MS_MAX }, (_, behaviour) => {
+  test.concurrent.for(LANGUAGES)("with tasks in $name", (language) => behaviour(sceneOf(language)));
+});
+
+describe(
+  "leaves the task of a killed program to another one",
+  { timeout: BEHAVIOUR_MS_MAX },
+  () => {
+    test.concurrent.for(LANGUAGES)("in $name", async (language, { onTestFinished }) => {
+      const doomed = new Driver(language.driver, join(folder, language.library));
+      onTestFinished(() => doomed.kill());
+      const scene = sceneOf(language);
+      const first = await serving(await sceneOf(language, doomed).connect(), scene.name);
+      const outcome = scene.agent.run({ queue: scene.name, inputs: ["hold"], retryDelayMs: 0 });
+      const [lost] = await first.attempted(1);
+      doomed.kill();
+      const second = await serving(await scene.connect(), scene.name);
+      await second.release();
+      expect(await outcome).toMatchObject(HELD);
+      expect(second.attempts()).toEqual([{ ...lost, attempt: 2 }]);
+    });
+  },
+);
+
+describe("with a single server", { timeout: BEHAVIOUR_MS_MAX }, () => {
+  const directory = join(folder, "single");
+  let server: ServerProcess;
+  let agent: TaskAgent;
+
+  beforeAll(async () => {
+    server = await startServerProcess({ directory });
+    const client = connectTo({ endpoint: server.endpoint, timeoutMs: PATIENTLY.timeout });
+    agent = new TaskAgent({ client }, "typescript");
+    await agent.deploy();
+    return async () => {
+      client.close();
+      await server.dispose();
+    };
+  });
+
+  test.for(LANGUAGES)("$name serves the queue of its README until Ctrl-C", async (language) => {
+    const [program, ...args] = language.taskExample;
+    const env = { ...process.env, CAXTON_ENDPOINT: server.endpoint };
+    const child = spawn(program!, args, { cwd: join(folder, language.library), env });
+    const ended = Promise.all([text(child.stderr), once(child, "close")]);
+    const outcome = agent.run({ queue: "shout", inputs: ["tea"] }, language.name);
+    const early = await Promise.race([outcome, ended]).finally(() => child.kill("SIGINT"));
+    expect(early).toMatchObject({ result: "TEA" });
+    // The JVM reports the signal in its exit code, also after its shutdown hooks.
+    expect(await ended).toEqual(["", [language.name === "java" ? 130 : 0, null]]);
+  });
+
+  test("each library repeats no task and loses no result across a restart", async () => {
+    const begun = LANGUAGES.map(async (language) => {
+      const client = await drivers.get(language)!.connect({ endpoints: [server.endpoint] });
+      return beginOutage(agent, client, language.name);
+    });
+    const outages = await Promise.all(begun);
+    await server.kill("SIGTERM");
+    await Promise.all(outages.map(({ during }) => during()));
+    server = await startServerProcess({ directory, sets: [`api.grpc.port=${server.grpcPort}`] });
+    await Promise.all(outages.map(({ after }) => after()));
+  });
 });
 
 describe("across the kill of its node", { timeout: BEHAVIOUR_MS_MAX }, () => {

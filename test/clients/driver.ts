@@ -47,6 +47,15 @@ interface Outgoing {
   readonly timeoutMs?: number;
 }
 
+export interface Serving {
+  readonly queue: string;
+  readonly slots?: number;
+  readonly queueSlots?: number;
+  readonly leaseMs?: number;
+  /** Lets `stop` cancel the running tasks. */
+  readonly abort?: true;
+}
+
 /** `[fields, result]` of each `op`. All but `connect` also have the field `on`: the id of a `connect` command. */
 export interface Commands {
   connect: [Connection, object];
@@ -81,6 +90,26 @@ export interface Commands {
   deploy: [{ readonly manifest: string; readonly module?: string }, { name: string }];
   /** A management call that must not be repeated. */
   createToken: [{ readonly name: string }, { secret: string }];
+  /**
+   * Serves a queue. The admission is an event `{isReady}`, and each attempt an event `{key, attempt, sender, text}`. The
+   * result comes when the server has stopped. The handler returns an input of bytes, and has no `text` for it. Otherwise:
+   *
+   * | text          | the handler                                                                                |
+   * | ------------- | ------------------------------------------------------------------------------------------ |
+   * | "retry"       | returns the last progress, or else reports the progress "half" and fails                   |
+   * | "crash"       | throws a plain error, or panics, with the text "broken"                                    |
+   * | "reject"      | rejects the task with the text "no funds"                                                  |
+   * | "interrupt"   | says that it was cut off                                                                   |
+   * | "unencodable" | returns a value that can't be encoded                                                      |
+   * | "huge"        | returns 32 MiB and one byte                                                                |
+   * | "nothing"     | returns no value                                                                           |
+   * | "hang"        | reports the progress "waiting". At its cancellation, has the event `{isAborted}` and fails |
+   * | "hold"        | blocks until `release`. Then returns the JSON `{held: true}`, or fails if it was cancelled |
+   */
+  serve: [Serving, object];
+  /** These name a `serve` command that has had its first event. The result of `stop` does not wait for the server. */
+  release: [{ readonly target: number }, object];
+  stop: [{ readonly target: number }, object];
 }
 
 export interface Failure {
@@ -103,6 +132,11 @@ interface DriverEvent {
   readonly id?: string;
   readonly text?: string;
   readonly resumeToken?: string;
+  readonly isReady?: boolean;
+  readonly isAborted?: boolean;
+  readonly key?: string;
+  readonly attempt?: number;
+  readonly sender?: string;
 }
 
 interface Line {
@@ -173,7 +207,8 @@ export class Driver {
     const { promise, resolve, reject } = Promise.withResolvers<R>();
     this.#waiting.set(id, ({ event, result, error, thrown }) => {
       if (event !== undefined) return void events.push(event);
-      this.#waiting.delete(id);
+      // A handler may outlast its server.
+      if (op !== "serve") this.#waiting.delete(id);
       if (result !== undefined) resolve(result as R);
       else reject(Object.assign(new Error(thrown), error ?? { thrown }));
     });

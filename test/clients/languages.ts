@@ -22,6 +22,11 @@ export interface Language {
    * with the agent default/counter, whose actors reply with the number of their messages. It must print the next `text` block.
    */
   readonly example: readonly [file: string, command: readonly string[]];
+  /**
+   * Command that runs the README's program for the queue default/shout. It gets CAXTON_ENDPOINT of a server without TLS or
+   * tokens. It must return its input in capitals, and end at SIGINT.
+   */
+  readonly taskExample: readonly string[];
   /** Command that tests what only this library has. It gets the variables of the example. */
   readonly ownTests?: readonly string[];
 }
@@ -38,12 +43,14 @@ const ALL: readonly Language[] = [
     library: "ts",
     driver: ["node_modules/.bin/node", "main.js"],
     example: ["example.mjs", ["node_modules/.bin/node", "example.mjs"]],
+    taskExample: ["node_modules/.bin/node", "shout.mjs"],
   },
   {
     name: "python",
     library: "python",
     driver: [...PYTHON, "threads.py"],
     example: ["example.py", ["venv/bin/python", "example.py"]],
+    taskExample: [...PYTHON, "shout.py"],
     ownTests: ["venv/bin/python", "habits.py"],
   },
   {
@@ -51,18 +58,21 @@ const ALL: readonly Language[] = [
     library: "python",
     driver: [...PYTHON, "tasks.py"],
     example: ["example_asyncio.py", ["venv/bin/python", "example_asyncio.py"]],
+    taskExample: [...PYTHON, "shout_asyncio.py"],
   },
   {
     name: "go",
     library: "go",
     driver: ["bin/shop"],
     example: ["example/main.go", ["bin/example"]],
+    taskExample: ["bin/shout"],
   },
   {
     name: "java",
     library: "java",
     driver: [...JAVA, "Driver"],
     example: ["Example.java", [...JAVA, "Example"]],
+    taskExample: [...JAVA, "Shout"],
   },
 ];
 

@@ -6,6 +6,7 @@ import { type CaxtonClient, connect } from "../../sdk/client-ts/index.ts";
 import { PATIENTLY, statusAt } from "../cluster-cases/clients.ts";
 import { type Certificate, makeCertificate } from "../support/certificates.ts";
 import { TestCluster } from "../support/cluster.ts";
+import { TaskAgent } from "../support/task-agent.ts";
 import { manifest } from "../support/wire.ts";
 
 const IDS = ["a", "b", "c"];
@@ -52,6 +53,7 @@ export interface SecureCluster {
   readonly token: string;
   /** The tests' own client. It does not call node a, which gets killed. */
   readonly admin: CaxtonClient;
+  readonly agent: TaskAgent;
 }
 
 export async function startSecureCluster(folder: string): Promise<SecureCluster> {
@@ -76,6 +78,8 @@ export async function startSecureCluster(folder: string): Promise<SecureCluster>
   const { secret: token } = await admin.tokens.createToken({ name: "shop" });
   const bundle = { language: "typescript", files: { "index.ts": COUNTER } };
   await admin.deploy({ manifest: manifest("counter"), source: { $case: "bundle", value: bundle } });
+  const agent = new TaskAgent({ client: admin }, "typescript");
+  await agent.deploy();
   await vi.waitFor(async () => {
     const { partitions } = await statusAt(admin);
     expect(partitions.filter(({ open, nextOwner }) => !open || nextOwner !== "")).toEqual([]);
@@ -86,5 +90,5 @@ export async function startSecureCluster(folder: string): Promise<SecureCluster>
     await vi.waitFor(() => shop.ask("default/counter/ready", ""), PATIENTLY);
     shop.close();
   }
-  return { nodes, endpoints, certificate, holder, token, admin };
+  return { nodes, endpoints, certificate, holder, token, admin, agent };
 }

@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"errors"
 	"log"
+	"log/slog"
+	"math"
 	"os"
 	"runtime"
 	"runtime/pprof"
@@ -28,17 +30,19 @@ type command struct {
 	Op, Token, CA, TLSName, Client, To, As, Address, ResumeToken, Manifest, Name string
 	MessageID, Performative, ContentType, ConversationID, ReplyWith              string
 	Cert, Key, TokenFile                                                         string
+	Queue                                                                        string
+	Slots, QueueSlots, LeaseMs                                                   int
 	Count, Width                                                                 int
 	Receivers                                                                    []string
 	Endpoints                                                                    []string
-	InOrder, Parts                                                               bool
+	InOrder, Parts, Abort                                                        bool
 	Bytes, Module                                                                []byte
 	Text                                                                         *string
 	JSON                                                                         object
 	Headers                                                                      map[string]string
 }
 
-// opened has the clients and the subscriptions, by the id of their command.
+// opened has the clients, the subscriptions and the servers, by the id of their command.
 var opened sync.Map
 
 func lookUp[T any](id int) T {
@@ -145,6 +149,72 @@ func subscribe(ctx context.Context, caxton *client.Client, c command, emit func(
 	return nil
 }
 
+type server struct {
+	stop     context.CancelFunc
+	released chan struct{}
+	emit     func(object)
+}
+
+func (s server) handle(ctx context.Context, task *client.Task) (any, error) {
+	text := ""
+	if task.ContentType == "text/plain" {
+		text = task.Text()
+	}
+	s.emit(object{"key": task.IdempotencyKey, "attempt": task.Attempt, "sender": task.Sender, "text": text})
+	switch text {
+	case "retry":
+		if task.LastProgress != nil {
+			return task.LastProgress.Text(), nil
+		}
+		return nil, errors.Join(task.Progress("half"), errors.New("not yet"))
+	case "crash":
+		panic("broken")
+	case "reject":
+		return nil, client.Reject(errors.New("no funds"))
+	case "interrupt":
+		return nil, client.Interrupted(errors.New("cut off"))
+	case "unencodable":
+		return math.NaN(), nil
+	case "huge":
+		return make([]byte, 1<<25+1), nil
+	case "nothing":
+		return nil, nil
+	case "hang":
+		if err := task.Progress("waiting"); err != nil {
+			return nil, err
+		}
+		<-ctx.Done()
+		s.emit(object{"isAborted": true})
+		return nil, ctx.Err()
+	case "hold":
+		<-s.released
+		return object{"held": true}, ctx.Err()
+	}
+	return task.Content, nil
+}
+
+func serve(ctx context.Context, caxton *client.Client, c command, emit func(object)) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	s := server{stop, make(chan struct{}), emit}
+	opened.Store(c.ID, s)
+	options := []client.ServeOption{
+		client.QueueSlots(c.QueueSlots),
+		client.OnReady(func() { emit(object{"isReady": true}) }),
+		client.LogTo(slog.New(slog.DiscardHandler)),
+	}
+	if c.Slots != 0 {
+		options = append(options, client.Slots(c.Slots))
+	}
+	if c.LeaseMs != 0 {
+		options = append(options, client.Lease(time.Duration(c.LeaseMs)*time.Millisecond))
+	}
+	if c.Abort {
+		options = append(options, client.AbortAfter(0))
+	}
+	return caxton.Serve(ctx, c.Queue, s.handle, options...)
+}
+
 func run(ctx context.Context, c command, emit func(object)) (object, error) {
 	if c.Op == "connect" {
 		return object{}, connect(c)
@@ -178,6 +248,14 @@ func run(ctx context.Context, c command, emit func(object)) (object, error) {
 	case "createToken":
 		created, err := caxton.Tokens.CreateToken(ctx, &caxtonv1.CreateTokenRequest{Name: c.Name})
 		return object{"secret": created.GetSecret()}, err
+	case "serve":
+		return object{}, serve(ctx, caxton, c, emit)
+	case "release":
+		close(lookUp[server](c.Target).released)
+		return object{}, nil
+	case "stop":
+		lookUp[server](c.Target).stop()
+		return object{}, nil
 	}
 	return nil, errors.New("unknown op " + c.Op)
 }

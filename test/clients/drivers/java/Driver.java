@@ -4,7 +4,12 @@ import caxton.client.ClientBuilder;
 import caxton.client.Content;
 import caxton.client.Envelope;
 import caxton.client.Reply;
+import caxton.client.ServeOptions;
 import caxton.client.Subscription;
+import caxton.client.Task;
+import caxton.client.TaskInterruption;
+import caxton.client.TaskRejection;
+import caxton.client.TaskServer;
 import caxton.v1.AgentServiceGrpc;
 import caxton.v1.CreateTokenRequest;
 import caxton.v1.DeployAgentRequest;
@@ -30,9 +35,11 @@ import java.util.Base64;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
+import java.util.logging.Logger;
 
 /** The driver of the library for Java. test/clients/driver.ts describes the commands. */
 public final class Driver {
@@ -40,6 +47,13 @@ public final class Driver {
   private static final PrintStream OUT = new PrintStream(System.out, true, StandardCharsets.UTF_8);
   private static final Map<Integer, CaxtonClient> CLIENTS = new ConcurrentHashMap<>();
   private static final Map<Integer, Subscription> SUBSCRIPTIONS = new ConcurrentHashMap<>();
+  private static final Map<Integer, Driver> SERVING = new ConcurrentHashMap<>();
+
+  /** A field, because a logger that is collected loses its settings. */
+  private static final Logger LOG = Logger.getLogger("caxton.client");
+
+  private final transient CountDownLatch released = new CountDownLatch(1);
+  private transient volatile TaskServer server;
 
   private int id;
   private int on;
@@ -76,12 +90,19 @@ public final class Driver {
   private String[] receivers;
   private int count;
   private int width;
+  private String queue;
+  private int slots = ServeOptions.DEFAULT.slots();
+  private int queueSlots;
+  private long leaseMs;
+  private boolean abort;
 
   /** Gson fills the fields with those of one command. */
   private Driver() {}
 
   /** Runs each command on a thread of its own. */
   public static void main(String[] args) {
+    // The tests cause failed attempts and lost connections.
+    LOG.setUseParentHandlers(false);
     new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8))
         .lines()
         .forEach(line -> new Thread(GSON.fromJson(line, Driver.class)::answer).start());
@@ -121,6 +142,9 @@ public final class Driver {
       case "close" -> caxton.close();
       case "subscribe" -> subscribe(caxton);
       case "cancel" -> SUBSCRIPTIONS.get(target).close();
+      case "serve" -> serve(caxton);
+      case "release" -> SERVING.get(target).released.countDown();
+      case "stop" -> SERVING.get(target).stop();
       case "send" -> {
         SendMessageResponse sent = caxton.send(envelope());
         return Map.of("id", sent.getId(), "duplicate", sent.getDuplicate());
@@ -226,6 +250,56 @@ public final class Driver {
       case "bytes" -> Base64.getEncoder().encodeToString(reply.bytes());
       case "json" -> JsonParser.parseString(reply.text());
       default -> reply.text();
+    };
+  }
+
+  private void serve(CaxtonClient caxton) {
+    ServeOptions options = new ServeOptions(slots, queueSlots, Duration.ofMillis(leaseMs));
+    server = caxton.serve(queue, options, this::handle);
+    SERVING.put(id, this);
+    server.awaitReady();
+    write("event", Map.of("isReady", true));
+    server.await();
+  }
+
+  private void stop() {
+    new Thread(abort ? server::abort : server::close).start();
+  }
+
+  private Content handle(Task task) throws InterruptedException {
+    String input = task.content().type().equals("text/plain") ? task.text() : "";
+    write(
+        "event",
+        Map.of(
+            "key", task.idempotencyKey(),
+            "attempt", task.attempt(),
+            "sender", task.sender(),
+            "text", input));
+    return switch (input) {
+      case "retry" -> {
+        task.progress(Content.ofText("half"));
+        yield task.lastProgress().orElseThrow();
+      }
+      case "crash" -> throw new AssertionError("broken");
+      case "reject" -> throw new TaskRejection("no funds");
+      case "interrupt" -> throw new TaskInterruption("cut off");
+      case "unencodable" -> new Content(null, "text/plain");
+      case "huge" -> Content.ofBytes(new byte[(1 << 25) + 1]);
+      case "nothing" -> null;
+      case "hang" -> {
+        task.progress(Content.ofText("waiting"));
+        try {
+          Thread.sleep(Long.MAX_VALUE);
+        } finally {
+          write("event", Map.of("isAborted", task.isCancelled()));
+        }
+        yield null;
+      }
+      case "hold" -> {
+        released.await();
+        yield Content.ofJson("{\"held\":true}");
+      }
+      default -> task.content();
     };
   }
 

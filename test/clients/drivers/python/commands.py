@@ -1,12 +1,13 @@
 """Translates between the commands of test/clients/driver.ts and the library, for the drivers of both flavours."""
 
 import json
+import logging
 import sys
 import threading
 from base64 import b64decode, b64encode
 from pathlib import Path
 
-from caxton_client import CaxtonError
+from caxton_client import CaxtonError, TaskInterruption, TaskRejection
 
 NAMES = {
     "messageId": "id",
@@ -17,6 +18,9 @@ NAMES = {
     "inOrder": "in_order",
     "tlsName": "tls_name",
     "resumeToken": "resume_token",
+    "queueSlots": "queue_slots",
+    "queue": "queue",
+    "slots": "slots",
     "endpoints": "endpoint",
     "cert": "cert",
     "key": "key",
@@ -28,6 +32,8 @@ NAMES = {
 }
 
 output = threading.Lock()
+# The tests cause failed attempts and lost connections.
+logging.getLogger("caxton_client").addHandler(logging.NullHandler())
 
 
 def arguments(command):
@@ -39,6 +45,8 @@ def arguments(command):
         given["token"] = Path(command["tokenFile"]).read_text
     if "timeoutMs" in command:
         given["timeout"] = command["timeoutMs"] / 1000
+    if "leaseMs" in command:
+        given["lease"] = command["leaseMs"] / 1000
     return given
 
 
@@ -52,6 +60,35 @@ def write(command, **fields):
     with output:
         sys.stdout.write(json.dumps({"id": command["id"], **fields}) + "\n")
         sys.stdout.flush()
+
+
+def announce(command, task):
+    """Writes the event of an attempt, and returns its text."""
+    text = task.text if task.content_type == "text/plain" else ""
+    write(command, event={"key": task.idempotency_key, "attempt": task.attempt, "sender": task.sender, "text": text})
+    return text
+
+
+def handle_at_once(text, task):
+    match text:
+        case "retry" if task.last_progress:
+            return task.last_progress.text
+        case "retry":
+            task.progress("half")
+            raise RuntimeError("not yet")
+        case "crash":
+            raise RuntimeError("broken")
+        case "reject":
+            raise TaskRejection("no funds")
+        case "interrupt":
+            raise TaskInterruption("cut off")
+        case "unencodable":
+            return {1, 2}
+        case "huge":
+            return bytes(2**25 + 1)
+        case "nothing":
+            return None
+    return task.content
 
 
 def of_reply(command, reply):

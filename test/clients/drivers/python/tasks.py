@@ -4,12 +4,30 @@ import asyncio
 import json
 import sys
 
-from commands import arguments, many, of_error, of_event, of_reply, write
+from commands import announce, arguments, handle_at_once, many, of_error, of_event, of_reply, write
 
 from caxton_client import AsyncClient, CancelOutcome
 
 clients = {}
 subscriptions = {}
+stops = {}
+gates = {}
+tasks = []
+
+
+async def handle(command, task):
+    match text := announce(command, task):
+        case "hang":
+            try:
+                await asyncio.to_thread(task.progress, "waiting")
+                await asyncio.Event().wait()
+            except asyncio.CancelledError:
+                write(command, event={"isAborted": True})
+                raise
+        case "hold":
+            await gates[command["id"]].wait()
+            return {"held": True}
+    return handle_at_once(text, task)
 
 
 async def run(command):
@@ -52,6 +70,17 @@ async def run(command):
             return {"name": (await client.agents.deploy_agent(**given)).agent.name}
         case "createToken":
             return {"secret": (await client.tokens.create_token(**given)).secret}
+        case "serve":
+            gates[command["id"]] = asyncio.Event()
+            server = client.serve(handler=lambda task: handle(command, task), **given)
+            stops[command["id"]] = lambda: server.stop(abort="abort" in command)
+            await server.ready()
+            write(command, event={"isReady": True})
+            await server.wait()
+        case "release":
+            gates[command["target"]].set()
+        case "stop":
+            tasks.append(asyncio.create_task(stops[command["target"]]()))
     return {}
 
 
@@ -63,7 +92,6 @@ async def answer(command):
 
 
 async def main():
-    tasks = []
     while line := await asyncio.to_thread(sys.stdin.buffer.readline):
         tasks.append(asyncio.create_task(answer(json.loads(line))))
     for client in clients.values():

@@ -5,12 +5,29 @@ import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-from commands import arguments, many, of_error, of_event, of_reply, write
+from commands import announce, arguments, handle_at_once, many, of_error, of_event, of_reply, write
 
 from caxton_client import CancelOutcome, Client
 
 clients = {}
 subscriptions = {}
+stops = {}
+gates = {}
+
+
+def handle(command, task):
+    match text := announce(command, task):
+        case "hang":
+            task.progress("waiting")
+            task.cancelled.wait()
+            write(command, event={"isAborted": True})
+        case "hold":
+            gates[command["id"]].wait()
+        case _:
+            return handle_at_once(text, task)
+    if task.cancelled.is_set():
+        raise RuntimeError("cancelled")
+    return {"held": True}
 
 
 def run(command):
@@ -54,6 +71,17 @@ def run(command):
             return {"name": client.agents.deploy_agent(**given).agent.name}
         case "createToken":
             return {"secret": client.tokens.create_token(**given).secret}
+        case "serve":
+            gates[command["id"]] = threading.Event()
+            server = client.serve(handler=lambda task: handle(command, task), **given)
+            stops[command["id"]] = lambda: server.stop(abort="abort" in command)
+            server.ready()
+            write(command, event={"isReady": True})
+            server.wait()
+        case "release":
+            gates[command["target"]].set()
+        case "stop":
+            threading.Thread(target=stops[command["target"]]).start()
     return {}
 
 

@@ -1,7 +1,9 @@
 /** The driver of the library for TypeScript. test/clients/driver.ts describes the commands. */
+import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import { createInterface } from "node:readline";
-import { type CaxtonClient, CaxtonError, connect } from "@caxton/client";
+import { type CaxtonClient, CaxtonError, connect, type Task } from "@caxton/client";
+import { TaskInterruption, TaskRejection } from "@caxton/client";
 import type { Commands } from "../../driver.ts";
 
 type Command = {
@@ -10,11 +12,60 @@ type Command = {
 
 const clients = new Map<number, CaxtonClient>();
 const subscriptions = new Map<number, { close(): void }>();
+const servers = new Map<number, { stop: () => void; release: () => void }>();
 
 function outgoing(command: Commands["send"][0]) {
   const { to, text, bytes, json, messageId = "", ...options } = command;
   const content = text ?? json ?? Buffer.from(bytes!, "base64");
   return [to, content, { ...options, id: messageId }] as const;
+}
+
+async function handle(task: Task, released: Promise<void>, emit: (event: object) => void) {
+  const { idempotencyKey: key, attempt, sender, contentType, signal } = task;
+  const text = contentType === "text/plain" ? task.text : "";
+  emit({ key, attempt, sender, text });
+  switch (text) {
+    case "retry":
+      if (task.lastProgress) return task.lastProgress.text;
+      task.progress("half");
+      throw new Error("not yet");
+    case "crash":
+      throw new Error("broken");
+    case "reject":
+      throw new TaskRejection("no funds");
+    case "interrupt":
+      throw new TaskInterruption("cut off");
+    case "unencodable":
+      return new WeakMap();
+    case "huge":
+      return new Uint8Array(2 ** 25 + 1);
+    case "nothing":
+      return undefined;
+    case "hang":
+      task.progress("waiting");
+      if (!signal.aborted) await once(signal, "abort");
+      emit({ isAborted: true });
+      throw signal.reason;
+    case "hold":
+      await released;
+      signal.throwIfAborted();
+      return { held: true };
+    default:
+      return task.bytes;
+  }
+}
+
+async function serve(command: Command & { op: "serve" }, emit: (event: object) => void) {
+  let release!: () => void;
+  const released = new Promise<void>((resolve) => (release = resolve));
+  const options = { ...command, onWarning: () => undefined };
+  const client = clients.get(command.on)!;
+  const server = client.serve(command.queue, (task) => handle(task, released, emit), options);
+  servers.set(command.id, { stop: () => void server.stop(command), release });
+  await server.ready;
+  emit({ isReady: true });
+  await server.closed;
+  return {};
 }
 
 async function run(command: Command, emit: (event: object) => void): Promise<object> {
@@ -79,6 +130,12 @@ async function run(command: Command, emit: (event: object) => void): Promise<obj
     }
     case "createToken":
       return { secret: (await client.tokens.createToken({ name: command.name })).secret };
+    case "serve":
+      return serve(command, emit);
+    case "release":
+    case "stop":
+      servers.get(command.target)![command.op]();
+      return {};
   }
 }
 
