@@ -1,4 +1,4 @@
-/** Owns the process groups of the running commands. No group outlives this process, however this process ends. */
+/** Owns the process groups of the running commands. A watchdog in /bin/sh kills them if this process dies. */
 import { spawn } from "node:child_process";
 import { setTimeout as delay } from "node:timers/promises";
 

@@ -11,24 +11,26 @@ import type { ProcessGroups } from "./process-groups.ts";
 
 /** The highest value of limits.messageBytesMax. The client library applies the node's own limit. */
 const OUTPUT_BYTES_MAX = 48 * MIB;
-/** Leaves space in the 2,000 characters of a report, whose end would be cut off. */
+/** A report keeps only its first 2,000 characters, and the end of standard error must be among them. */
 const REASON_LENGTH_MAX = 1900;
-/** Time after a command's exit in which its children, such as tee, can still pass on output. */
+/** Time after a command's exit in which its children, such as tee, can still write to standard error. */
 const LINGER_MS = 1000;
+/** Caxton's own credentials. A command may show its environment to the agent. */
+const CREDENTIAL = /^CAXTON_.*(TOKEN|KEY)/;
 
 export interface CommandLine {
   readonly file: string;
   readonly args: readonly string[];
 }
 
-/** Resolves with the result. Settles only when the command's process group has ended, so that no retry runs beside it. */
+/** Resolves with the result. Settles only when the command's process group has ended, so that a report never comes before that. */
 export async function runCommand(
   { file, args }: CommandLine,
   task: Task,
   groups: ProcessGroups,
 ): Promise<Blob> {
   const env = {
-    ...process.env,
+    ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !CREDENTIAL.test(name))),
     CAXTON_TASK_IDEMPOTENCY_KEY: task.idempotencyKey,
     CAXTON_TASK_ATTEMPT: String(task.attempt),
     CAXTON_TASK_SENDER: task.sender,
@@ -59,8 +61,13 @@ export async function runCommand(
   });
   // The extra turn reads the pipes if this process was too busy to do so during the delay.
   const lingered = once(child, "exit").then(() => delay(LINGER_MS).then(() => nextTurn()));
-  const ended = await Promise.race([stopped.promise, once(child, "close"), lingered]);
-  // Leftover children may still write when they are stopped, which is no part of the result.
+  let ended = await Promise.race([stopped.promise, once(child, "close"), lingered]);
+  if (ended === undefined && child.exitCode === 0 && !stdout.readableEnded) {
+    writeError(
+      "A command has exited, and its result waits for a child that keeps its output open.\n",
+    );
+    ended = await Promise.race([stopped.promise, once(stdout, "end")]);
+  }
   const output = Buffer.concat(chunks);
   const { exitCode, signalCode } = child;
   const why = reason.trim() === "" ? "" : `: ${reason.trim()}`;

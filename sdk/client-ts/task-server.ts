@@ -28,6 +28,7 @@ const BACKOFF_FIRST_MS = 50;
 const BACKOFF_MAX_MS = 1000;
 /** Interval of the checks for lapsed leases and for a silent node. */
 const CHECK_MS = 100;
+const STOPPING = "The program is stopping.";
 
 export interface ServeOptions {
   /** Tasks that this program runs at once. Default: 10. */
@@ -83,6 +84,7 @@ export class QueueServer implements TaskServer {
   #heartbeatAtMs = 0;
   #isFlushing = false;
   #isDraining = false;
+  #isAborting = false;
 
   constructor(channel: Channel, queue: string, handler: TaskHandler, options: ServeOptions) {
     const [namespace, name, ...rest] = queue.split("/");
@@ -115,7 +117,8 @@ export class QueueServer implements TaskServer {
 
   stop({ abort = false } = {}): Promise<void> {
     this.#isDraining = true;
-    if (abort) this.#abortAll("The program is stopping.");
+    this.#isAborting ||= abort;
+    if (abort) this.#abortAll(STOPPING);
     this.#heartbeat();
     this.#closeIfDone();
     return this.closed;
@@ -231,6 +234,7 @@ export class QueueServer implements TaskServer {
       this.#flushSoon();
     };
     this.#attempts.set(task.lease, attempt);
+    if (this.#isAborting) attempt.abort(STOPPING);
     void attempt.run(task, this.#handler, this.#terms!, changed).then(changed);
   }
 

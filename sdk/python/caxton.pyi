@@ -184,7 +184,7 @@ class Context:
     ) -> Awaitable[Message]:
         """Runs a task in an outside program, and returns its result. The guide is docs/agents/tasks.md.
 
-        Times are in seconds, and None sets no limit. `timeout` covers the wait in the queue and all attempts. `retry_delay`
+        Times are in seconds, and a timeout of None sets no limit. `timeout` covers the wait in the queue and all attempts. `retry_delay`
         doubles after each attempt, up to a minute. Cancelling the wait ends the task.
 
         `on_progress` gets the program's newest progress, and may be async. If it raises, the task ends with that exception.

@@ -29,9 +29,9 @@ afterAll(async () => {
 const caxton = (...args: string[]) => runCommand(args, { CAXTON_ENDPOINT: node.server.endpoint });
 
 /** By default, the command runs its input as a script. */
-function serve(queue: string, command = ["sh"], flags: string[] = []) {
+function serve(queue: string, command = ["sh"], flags: string[] = [], more = {}) {
   const args = ["task", "serve", queue, "--grace", "200ms", ...flags, "--", ...command];
-  const env = { ...process.env, CAXTON_ENDPOINT: node.server.endpoint };
+  const env = { ...process.env, CAXTON_ENDPOINT: node.server.endpoint, ...more };
   const child = spawn(LAUNCHER, args, { env, cwd: folder, stdio: ["ignore", "ignore", "pipe"] });
   let log = "";
   child.stderr.on("data", (chunk: Buffer) => (log += chunk.toString()));
@@ -71,7 +71,8 @@ test("the exit of a command decides the outcome of its task", async () => {
     [String.raw`printf '\357\273\2771\r\n'`, expect.stringMatching(/1\r\n$/), "text/plain"],
     ["true", "", "text/plain"],
     [String.raw`printf '\377'`, expect.anything(), "application/octet-stream"],
-    ["sleep 600 & echo $! > left; echo done", "done\n", "text/plain"],
+    ["sleep 600 > /dev/null & echo $! > left; echo done", "done\n", "text/plain"],
+    ["(sleep 2; echo late) & echo early", "early\nlate\n", "text/plain"],
     [`exec echo unread\n${"#".repeat(1_000_000)}`, "unread\n", "text/plain"],
   ] as const;
   const failures = [
@@ -97,7 +98,10 @@ test("the exit of a command decides the outcome of its task", async () => {
 test("a command gets the facts of its attempt and its arguments, but not the token", async () => {
   const script = `[ $CAXTON_TASK_ATTEMPT = 2 ] && env && printf '%s|' "$@"`;
   const words = ["$HOME; x", "-o", "--help", "--"];
-  serve("default/facts", ["sh", "-c", script, "sh", ...words], ["--token", "the-secret"]);
+  serve("default/facts", ["sh", "-c", script, "sh", ...words], [], {
+    CAXTON_TOKEN: "the-secret",
+    CAXTON_OPERATOR_TOKEN: "the-secret",
+  });
   const { result } = await agent.run({ queue: "facts", idempotencyKey: "a b", retryDelayMs: 0 });
   expect(String(result).split("\n")).toEqual(
     expect.arrayContaining([

@@ -2,7 +2,11 @@
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { connect } from "../../sdk/client-ts/index.ts";
 import { LastingEffectKind, WaitKind } from "../../src/gen/caxton/v1/actor.ts";
-import type { ServeTasksRequest } from "../../src/gen/caxton/v1/task.ts";
+import {
+  type ServeTasksRequest,
+  TaskReport,
+  TaskReportKind,
+} from "../../src/gen/caxton/v1/task.ts";
 import { reservePort } from "../support/ports.ts";
 import { RawProgram } from "../support/raw-program.ts";
 import { aborted, TaskAgent, testTasks } from "../support/task-agent.ts";
@@ -88,6 +92,17 @@ describe("a lease", () => {
     expect(await outcome).toMatchObject({ result: "1" });
   });
 
+  test("whose result comes in the first request of a stream is not released", async () => {
+    const outcome = agent.run({ queue: "reported", attemptsMax: 1 });
+    const { lease } = await raw({ queue: "reported" }).task();
+    const [kind, content] = [TaskReportKind.SUCCEEDED, Buffer.from("first")];
+    const reports = [TaskReport.create({ lease, kind, content })];
+    const next = raw({ queue: "reported", stream: 2, reports });
+    await until(() => /accepted|refused/.test(next.answers.get(lease) ?? ""));
+    expect(next.answers.get(lease)).toBe("accepted");
+    expect(await outcome).toMatchObject({ result: "first" });
+  });
+
   test("ends soon after its program has gone, and a task with one attempt does not run again", async () => {
     const gone = raw({ queue: "gone", slots: 2 });
     const [once, retried] = [1, 2].map((attemptsMax) =>
@@ -162,6 +177,21 @@ describe("a running task is not repeated", () => {
       expect(attempts.map(({ text }) => text)).toEqual(["failing", "running", "waiting"]);
     },
   );
+});
+
+test("a program that stops with `abort` also aborts a task that was on its way", async () => {
+  const proxy = await TcpProxy.start(port);
+  onTestFinished(() => proxy.close());
+  const { attempts, server } = agent.serve("aborting", aborted, {}, ownClient(proxy.url));
+  await agent.send({ queue: "aborting" }, "aborting-1");
+  await until(() => attempts.length === 1);
+  proxy.disturb({ held: ["answers"] });
+  await agent.send({ queue: "aborting" }, "aborting-2");
+  await until(async () => (await agent.queue("aborting"))!.running === 2);
+  const stopped = server.stop({ abort: true });
+  proxy.heal();
+  await stopped;
+  expect(attempts.map(({ signal }) => signal.aborted)).toEqual([true, true]);
 });
 
 describe("a queue", () => {
@@ -296,6 +326,20 @@ describe("bad input", () => {
     const [program, outcome] = [raw({ queue: "json" }), agent.run({ queue: "json" })];
     await program.succeed((await program.task()).lease, "{", "application/json");
     expect(await outcome).toMatchObject({ code: "TASK_REJECTED" });
+  });
+
+  test("progress that does not fit its type arrives as bytes", async () => {
+    const program = raw({ queue: "untyped" });
+    await agent.send({ queue: "untyped" });
+    const { lease } = await program.task();
+    const progress = { contentType: "application/json", content: Buffer.from("{") };
+    const kind = TaskReportKind.PROGRESS;
+    program.write({ reports: [TaskReport.create({ lease, kind, ...progress })] });
+    await expect
+      .poll(() => tasksIn("untyped"))
+      .toMatchObject([
+        { progressContentType: "application/octet-stream", progress: progress.content },
+      ]);
   });
 
   test.for([

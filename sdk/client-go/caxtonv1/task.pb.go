@@ -28,6 +28,7 @@ type TaskReportKind int32
 const (
 	TaskReportKind_TASK_REPORT_KIND_UNSPECIFIED TaskReportKind = 0
 	// The content is the attempt's progress, of at most 16 KiB. The node keeps the newest, and may skip earlier ones.
+	// If it does not fit its type, the type becomes application/octet-stream.
 	TaskReportKind_TASK_REPORT_KIND_PROGRESS TaskReportKind = 1
 	// The content is the task's result.
 	TaskReportKind_TASK_REPORT_KIND_SUCCEEDED TaskReportKind = 2
@@ -102,7 +103,7 @@ type ServeTasksRequest struct {
 	// Time without a renewal after which an attempt counts as lost, 1 s to 1 day. 0 means 30 s, or 5 s after the stream has broken.
 	LeaseMs uint32 `protobuf:"varint,7,opt,name=lease_ms,json=leaseMs,proto3" json:"lease_ms,omitempty"`
 	// Renews leases. Lists those whose final report has not been written on this stream, and must be complete in the first
-	// request: the node takes the program's other leases for tasks that never arrived.
+	// request, together with `reports`: the node takes the program's other leases for tasks that never arrived.
 	Held    []string      `protobuf:"bytes,8,rep,name=held,proto3" json:"held,omitempty"`
 	Reports []*TaskReport `protobuf:"bytes,9,rep,name=reports,proto3" json:"reports,omitempty"`
 	// Asks for no further tasks on this stream.

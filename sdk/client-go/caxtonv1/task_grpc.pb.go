@@ -39,7 +39,8 @@ type TaskServiceClient interface {
 	//   - sends a task only while the program has a free slot. A lease takes a slot from its task, or from its first mention in
 	//     `held`, until its final report. A program that has been silent for three heartbeats gets no tasks.
 	//   - answers each lease in `held` with `renewed` or `stop`, and each final report with `accepted` or `refused`. An answer
-	//     can take long while a partition moves. It also sends `stop` unasked.
+	//     can take long while a partition moves. It also sends `stop` unasked, and renews the leases itself while it does not
+	//     read the stream.
 	//   - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
 	//   - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
 	//     its rights. It takes no compression.
@@ -48,7 +49,7 @@ type TaskServiceClient interface {
 	//  1. sends a request with `held` every `heartbeat_ms`, also if the list is empty.
 	//  2. writes one final report for each lease, also after `stop`, and keeps it until `accepted` or `refused`. It replaces
 	//     a result above `result_bytes_max` with REJECTED. A request has at most 1,000 reports, and at most 1 MiB of contents
-	//     unless it has only one.
+	//     unless they are all of one lease.
 	//  3. aborts a handler at `stop`, and when `lease_ms` have passed since its task or its newest `renewed` arrived. If the
 	//     handler then fails, the report is INTERRUPTED.
 	//  4. opens another stream, to any node, when the stream ends or has brought no response for half of `lease_ms`. It
@@ -119,7 +120,8 @@ type TaskServiceServer interface {
 	//   - sends a task only while the program has a free slot. A lease takes a slot from its task, or from its first mention in
 	//     `held`, until its final report. A program that has been silent for three heartbeats gets no tasks.
 	//   - answers each lease in `held` with `renewed` or `stop`, and each final report with `accepted` or `refused`. An answer
-	//     can take long while a partition moves. It also sends `stop` unasked.
+	//     can take long while a partition moves. It also sends `stop` unasked, and renews the leases itself while it does not
+	//     read the stream.
 	//   - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
 	//   - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
 	//     its rights. It takes no compression.
@@ -128,7 +130,7 @@ type TaskServiceServer interface {
 	//  1. sends a request with `held` every `heartbeat_ms`, also if the list is empty.
 	//  2. writes one final report for each lease, also after `stop`, and keeps it until `accepted` or `refused`. It replaces
 	//     a result above `result_bytes_max` with REJECTED. A request has at most 1,000 reports, and at most 1 MiB of contents
-	//     unless it has only one.
+	//     unless they are all of one lease.
 	//  3. aborts a handler at `stop`, and when `lease_ms` have passed since its task or its newest `renewed` arrived. If the
 	//     handler then fails, the report is INTERRUPTED.
 	//  4. opens another stream, to any node, when the stream ends or has brought no response for half of `lease_ms`. It

@@ -107,7 +107,9 @@ export class TaskStream implements ProgramEvents {
       if (this.#stream.writableLength === 0) this.#next(0);
       if (this.#hasUnsaved) session.renewAll();
     }, heartbeatMs);
-    this.#take(session, request);
+    // The partitions would release a lease that `held` lacks before they get its report.
+    const held = [...request.held, ...request.reports.map(({ lease }) => lease)];
+    this.#take(session, { ...request, held });
   }
 
   #take(session: ProgramSession, { held, reports, draining, done }: ServeTasksRequest): void {

@@ -82,9 +82,15 @@ export function offerOf(request: ServeTasksRequest): ProgramOffer {
   return { queue: `${namespace}/${queue}`, program, stream, slots, queueSlots, ...lease };
 }
 
-/** Throws INVALID_ARGUMENT, INVALID_CONTENT or MESSAGE_TOO_LARGE. */
+/** Throws MESSAGE_TOO_LARGE. A content that does not fit its type loses the type, because a refusal would end all tasks of the program. */
 export function progressOf(report: TaskReport): TaskContent {
-  return contentOf(report, PROGRESS_BYTES_MAX, "the limit for progress");
+  const typed = (contentType: string): TaskContent =>
+    contentOf({ ...report, contentType }, PROGRESS_BYTES_MAX, "the limit for progress");
+  try {
+    return typed(report.contentType);
+  } catch {
+    return typed("");
+  }
 }
 
 /** Returns the end that a final report states. A result that no agent could get fails its task, because the program would send it again. */

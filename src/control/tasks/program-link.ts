@@ -2,7 +2,7 @@
  * The node's side of one stream of a task program. task.proto has the protocol.
  *
  * Owns the program's slots.
- * 1. Only the program's heartbeats renew its leases, so a program that hangs as a whole loses them.
+ * 1. While the stream is read, only the program's heartbeats renew its leases, so a program that hangs as a whole loses them.
  * 2. Renewals don't wait behind progress and results, which need a commit.
  * 3. A task that was claimed and can't be delivered is released, which costs it no attempt.
  */
@@ -211,7 +211,8 @@ export class ProgramLink implements ProgramSession, ReportListener {
 
   /** Releases the tasks of a claim that has failed. If it was logged, they would otherwise wait until their leases end. */
   async #undo(partition: number, claim: number): Promise<void> {
-    while (!this.#isClosed) {
+    for (let isLast = false; !isLast;) {
+      isLast = this.#isClosed;
       await pause(this.#ports.scheduler, RETRY_MS);
       const answer = await this.#query(partition, claim, 0).catch(() => undefined);
       for (const task of answer?.tasks ?? []) {

@@ -43,7 +43,13 @@ export class QueueAdmin implements QueueOperations {
     const { partitions } = this.#ports;
     const answers = await Promise.all(
       (isOwn ? this.#ports.ownPartitions() : partitions.ids).map((partition) =>
-        partitions.query({ kind: "queues", partition, allowsStale: isOwn }),
+        partitions
+          .query({ kind: "queues", partition, allowsStale: isOwn })
+          .catch((error: unknown) => {
+            // One partition that can't answer must not freeze the metrics of the others.
+            if (isOwn) return undefined;
+            throw error;
+          }),
       ),
     );
     const shares = answers.flatMap((each) => each ?? []);

@@ -35,6 +35,7 @@ export class ReportSender {
   #waiting: Batch = new Map();
   #isSending = false;
   #hasTimer = false;
+  #isProgressDue = false;
   #isComplete = false;
   #isClosed = false;
 
@@ -55,7 +56,7 @@ export class ReportSender {
     else if (!this.#hasTimer) {
       this.#hasTimer = true;
       this.#ports.scheduler.after(PROGRESS_MS, () => {
-        this.#hasTimer = false;
+        [this.#hasTimer, this.#isProgressDue] = [false, true];
         this.#sendSoon();
       });
     }
@@ -94,9 +95,11 @@ export class ReportSender {
 
   #takeBatch(): Batch {
     const [batch, later]: [Batch, Batch] = [new Map(), new Map()];
+    const isWaiting = this.#hasTimer && !this.#isProgressDue;
+    this.#isProgressDue = false;
     let bytes = 0;
     for (const [lease, report] of this.#waiting) {
-      const isThrottled = this.#hasTimer && report.progress !== undefined && !report.end;
+      const isThrottled = isWaiting && report.progress !== undefined && !report.end;
       const isLater = isThrottled || bytes >= BATCH_BYTES;
       (isLater ? later : batch).set(lease, report);
       if (!isLater) bytes += bytesOf(report);

@@ -24,7 +24,10 @@ import {
 /** All kinds but PROGRESS are final. */
 export const TaskReportKind = {
   UNSPECIFIED: "TASK_REPORT_KIND_UNSPECIFIED",
-  /** PROGRESS - The content is the attempt's progress, of at most 16 KiB. The node keeps the newest, and may skip earlier ones. */
+  /**
+   * PROGRESS - The content is the attempt's progress, of at most 16 KiB. The node keeps the newest, and may skip earlier ones.
+   * If it does not fit its type, the type becomes application/octet-stream.
+   */
   PROGRESS: "TASK_REPORT_KIND_PROGRESS",
   /** SUCCEEDED - The content is the task's result. */
   SUCCEEDED: "TASK_REPORT_KIND_SUCCEEDED",
@@ -112,7 +115,7 @@ export interface ServeTasksRequest {
   leaseMs: number;
   /**
    * Renews leases. Lists those whose final report has not been written on this stream, and must be complete in the first
-   * request: the node takes the program's other leases for tasks that never arrived.
+   * request, together with `reports`: the node takes the program's other leases for tasks that never arrived.
    */
   held: string[];
   reports: TaskReport[];
@@ -1440,7 +1443,8 @@ export const TaskServiceService = {
    * - sends a task only while the program has a free slot. A lease takes a slot from its task, or from its first mention in
    *   `held`, until its final report. A program that has been silent for three heartbeats gets no tasks.
    * - answers each lease in `held` with `renewed` or `stop`, and each final report with `accepted` or `refused`. An answer
-   *   can take long while a partition moves. It also sends `stop` unasked.
+   *   can take long while a partition moves. It also sends `stop` unasked, and renews the leases itself while it does not
+   *   read the stream.
    * - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
    * - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
    *   its rights. It takes no compression.
@@ -1449,7 +1453,7 @@ export const TaskServiceService = {
    * 1. sends a request with `held` every `heartbeat_ms`, also if the list is empty.
    * 2. writes one final report for each lease, also after `stop`, and keeps it until `accepted` or `refused`. It replaces
    *    a result above `result_bytes_max` with REJECTED. A request has at most 1,000 reports, and at most 1 MiB of contents
-   *    unless it has only one.
+   *    unless they are all of one lease.
    * 3. aborts a handler at `stop`, and when `lease_ms` have passed since its task or its newest `renewed` arrived. If the
    *    handler then fails, the report is INTERRUPTED.
    * 4. opens another stream, to any node, when the stream ends or has brought no response for half of `lease_ms`. It
@@ -1500,7 +1504,8 @@ export interface TaskServiceServer extends UntypedServiceImplementation {
    * - sends a task only while the program has a free slot. A lease takes a slot from its task, or from its first mention in
    *   `held`, until its final report. A program that has been silent for three heartbeats gets no tasks.
    * - answers each lease in `held` with `renewed` or `stop`, and each final report with `accepted` or `refused`. An answer
-   *   can take long while a partition moves. It also sends `stop` unasked.
+   *   can take long while a partition moves. It also sends `stop` unasked, and renews the leases itself while it does not
+   *   read the stream.
    * - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
    * - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
    *   its rights. It takes no compression.
@@ -1509,7 +1514,7 @@ export interface TaskServiceServer extends UntypedServiceImplementation {
    * 1. sends a request with `held` every `heartbeat_ms`, also if the list is empty.
    * 2. writes one final report for each lease, also after `stop`, and keeps it until `accepted` or `refused`. It replaces
    *    a result above `result_bytes_max` with REJECTED. A request has at most 1,000 reports, and at most 1 MiB of contents
-   *    unless it has only one.
+   *    unless they are all of one lease.
    * 3. aborts a handler at `stop`, and when `lease_ms` have passed since its task or its newest `renewed` arrived. If the
    *    handler then fails, the report is INTERRUPTED.
    * 4. opens another stream, to any node, when the stream ends or has brought no response for half of `lease_ms`. It
@@ -1536,7 +1541,8 @@ export interface TaskServiceClient extends Client {
    * - sends a task only while the program has a free slot. A lease takes a slot from its task, or from its first mention in
    *   `held`, until its final report. A program that has been silent for three heartbeats gets no tasks.
    * - answers each lease in `held` with `renewed` or `stop`, and each final report with `accepted` or `refused`. An answer
-   *   can take long while a partition moves. It also sends `stop` unasked.
+   *   can take long while a partition moves. It also sends `stop` unasked, and renews the leases itself while it does not
+   *   read the stream.
    * - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
    * - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
    *   its rights. It takes no compression.
@@ -1545,7 +1551,7 @@ export interface TaskServiceClient extends Client {
    * 1. sends a request with `held` every `heartbeat_ms`, also if the list is empty.
    * 2. writes one final report for each lease, also after `stop`, and keeps it until `accepted` or `refused`. It replaces
    *    a result above `result_bytes_max` with REJECTED. A request has at most 1,000 reports, and at most 1 MiB of contents
-   *    unless it has only one.
+   *    unless they are all of one lease.
    * 3. aborts a handler at `stop`, and when `lease_ms` have passed since its task or its newest `renewed` arrived. If the
    *    handler then fails, the report is INTERRUPTED.
    * 4. opens another stream, to any node, when the stream ends or has brought no response for half of `lease_ms`. It

@@ -78,10 +78,7 @@ public final class Task {
     return isCancelled;
   }
 
-  /**
-   * Reports progress of at most 16 KiB to the agent and to later attempts. The content must match
-   * its type: the node refuses the program for JSON that is not valid.
-   */
+  /** Reports progress of at most 16 KiB to the agent and to later attempts. */
   public void progress(Content content) {
     if (content.data().size() > PROGRESS_BYTES_MAX) {
       throw new IllegalArgumentException(
