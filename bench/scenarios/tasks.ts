@@ -63,7 +63,7 @@ export async function tasks(options: TasksOptions): Promise<Omit<Report, "scenar
   };
 }
 
-async function measureCaxton(node: RunningNode, options: TasksOptions): Promise<Figures> {
+export async function measureCaxton(node: RunningNode, options: TasksOptions): Promise<Figures> {
   const { client, wire } = node;
   await deployTypeScript(wire, join(BENCH, "agents/tasks-ts"));
   let last = 0;
@@ -132,6 +132,8 @@ async function atLanes(
   { seconds, say }: TasksOptions,
 ): Promise<Figures> {
   const figures: Figures = { [`${name}_per_second_best`]: 0 };
+  // A single caller would take minutes to make the compilers optimise the code.
+  await measure(levels.at(-1)!, seconds * WARM_UP_SHARE);
   for (const lanes of levels) {
     say(`${name}: ${lanes} at a time`);
     await measure(lanes, seconds * WARM_UP_SHARE);
