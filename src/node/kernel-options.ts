@@ -28,7 +28,7 @@ export interface KernelOptions {
   readonly expectedConsumer?: string | undefined;
   /** The NATS streams in which messages wait until a partition accepts them. Backups include those messages. Undefined with embedded storage. */
   readonly waiting?: WaitingMessages | undefined;
-  /** Receives the tracing spans of turns. If undefined, no spans are created. */
+  /** Receives the tracing spans of turns, HTTP calls and tasks. If undefined, no spans are created. */
   readonly spans?: SpanSink | undefined;
   /** Called at named points in the code, so that tests can kill the process there. */
   readonly faultPoint?: (name: string) => void;

@@ -112,9 +112,11 @@ export function createRuntime(
     messageBytesMax: () => smallContentBytesMax(options.limits?.() ?? config.limits),
     log,
     onEnd: (call) => watcher?.httpCallEnded(call),
+    spans: options.spans,
   });
   const httpRequests = new HttpRequests({
     gateway,
+    isTracing: options.spans !== undefined,
     revision: (id) => registry.revision(id),
     pool,
     restoresAtS: identity.restoresAtS,

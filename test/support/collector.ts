@@ -3,7 +3,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { json } from "node:stream/consumers";
 
-type Attributes = Readonly<Record<string, string | number>>;
+type Attributes = Readonly<Record<string, string | number | bigint>>;
 
 export interface CollectedSpan {
   readonly traceId: string;
@@ -27,7 +27,11 @@ export interface Collector {
 
 interface WireAttribute {
   readonly key: string;
-  readonly value: { readonly stringValue?: string; readonly doubleValue?: number };
+  readonly value: {
+    readonly stringValue?: string;
+    readonly doubleValue?: number;
+    readonly intValue?: string;
+  };
 }
 
 interface WireSpan {
@@ -91,6 +95,9 @@ function decodeSpan(span: WireSpan): CollectedSpan {
 
 function attributesOf(attributes: readonly WireAttribute[]): Attributes {
   return Object.fromEntries(
-    attributes.map(({ key, value }) => [key, value.stringValue ?? value.doubleValue!]),
+    attributes.map(({ key, value }) => [
+      key,
+      value.stringValue ?? value.doubleValue ?? BigInt(value.intValue!),
+    ]),
   );
 }

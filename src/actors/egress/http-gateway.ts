@@ -11,7 +11,9 @@ import type { EgressConfig } from "../../base/config/config-egress.ts";
 import { asCaxtonError, CaxtonError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
 import type { Rates } from "../../base/rate-limits/rates.ts";
+import type { SpanSink } from "../../base/tracing/trace.ts";
 import { BODY_HEADER, BODY_URL, isIdempotent, NO_CONTENT } from "../message/http-parts.ts";
+import type { CallSpan } from "./call-span.ts";
 import { CallRates } from "./limits/call-rates.ts";
 import { type EgressRule, secretsIn } from "./egress-rules.ts";
 import { FairSlots } from "./limits/fair-slots.ts";
@@ -70,6 +72,8 @@ export interface HttpCall {
   readonly cancel: (ask: number) => void;
   /** Called at the end of a response in which a model has reported tokens. */
   readonly usedTokens?: ((tokens: number) => void) | undefined;
+  /** Set if the call belongs to a sampled trace, and spans are exported. */
+  readonly span?: CallSpan | undefined;
   /** Size of a response that the agent takes in one message, if it can take large contents. */
   readonly responseBytesMax?: number | undefined;
   /** Cancels the call, which then rejects with the reason of the signal. */
@@ -95,6 +99,7 @@ export interface HttpGatewayOptions {
   readonly messageBytesMax: () => number;
   readonly log: Logger;
   readonly onEnd?: (call: EndedHttpCall) => void;
+  readonly spans?: SpanSink | undefined;
 }
 
 interface NextAttempt {
@@ -202,19 +207,21 @@ export class HttpGateway {
   }
 
   async #send(call: HttpCall, signal: AbortSignal): Promise<Uint8Array> {
-    const { id, agent, request } = call;
+    const { id, agent, request, span } = call;
     const startedAtMs = performance.now();
     const server = serverOf(request);
-    const counter = call.usedTokens && new ModelTokens();
+    const counter = (call.usedTokens ?? span) && new ModelTokens();
     let tokens = 0;
     const ended = (outcome: string): void => {
       const end = { agent, outcome, durationMs: performance.now() - startedAtMs };
       this.#options.log.debug({ ...end, id, server }, "ended HTTP call");
       this.#options.onEnd?.(end);
       if (tokens > 0) call.usedTokens?.(tokens);
+      if (span !== undefined) this.#options.spans?.add(span.end(outcome, counter!));
     };
     try {
       const { answer, ...response } = await this.#repeat(call, signal);
+      span?.answered(answer.status);
       const received = (part: Uint8Array): void => {
         response.received(part);
         tokens += counter?.add(part) ?? 0;
@@ -238,6 +245,7 @@ export class HttpGateway {
     let { mayHaveLeft } = call;
     try {
       request = this.#wholeRequest(call, request);
+      call.span?.requested(request);
       for (let attemptNo = 1; ;) {
         await unlessAborted(call.permit().paused, signal);
         const permit = call.permit();
@@ -250,6 +258,7 @@ export class HttpGateway {
         const ruleIndex = rules.indexOf(rule);
         const received = await this.#rates.acquire({ agent, rule, ruleIndex }, signal);
         const release = await this.#slots.acquire(agent, signal);
+        call.span?.attempted(attemptNo);
         const result = await this.#attempt(
           call,
           request,

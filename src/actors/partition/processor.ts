@@ -18,6 +18,7 @@ import type { ControlFollowUp } from "./control-follow-up.ts";
 import { featureOf } from "./control.ts";
 import type { PartitionLogEnd } from "./frames/frame-pipeline.ts";
 import type { Clock } from "../../base/clock.ts";
+import type { Span } from "../../base/tracing/trace.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import { MinHeap } from "../../base/collections/heap.ts";
 import { SOURCE_TIMER } from "../../storage/frame-codec.ts";
@@ -69,6 +70,8 @@ export interface PartitionPorts extends TurnPorts {
   damaged(address: string | undefined, damage: Unreadable): void;
   /** Whether the process has recently been short of memory. */
   isMemoryScarce(): boolean;
+  /** Set if spans are exported. */
+  readonly span?: ((span: Span) => void) | undefined;
 }
 
 /** Maximum time between two frames while an actor waits for a reply. See `quietEndMs` for the reason. */

@@ -205,7 +205,7 @@ function rejectionIn(text: string): Failure | undefined {
 }
 
 /** Values of the enum SpanKind in OTLP. */
-const KINDS = { internal: 1, server: 2, consumer: 5 } as const;
+const KINDS = { internal: 1, server: 2, client: 3, consumer: 5 } as const;
 const STATUS_ERROR = 2;
 
 function encodeSpan(span: Span) {
@@ -224,10 +224,13 @@ function encodeSpan(span: Span) {
 }
 
 function attributesOf(attributes: Span["attributes"]) {
-  return Object.entries(attributes).map(([key, value]) => ({
-    key,
-    value: typeof value === "number" ? { doubleValue: value } : { stringValue: value },
-  }));
+  return Object.entries(attributes).map(([key, value]) => {
+    if (typeof value === "bigint") return { key, value: { intValue: String(value) } };
+    return {
+      key,
+      value: typeof value === "number" ? { doubleValue: value } : { stringValue: value },
+    };
+  });
 }
 
 /** Converts milliseconds to nanoseconds. Returns text, because the value exceeds the safe integers of JavaScript. */

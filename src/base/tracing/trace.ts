@@ -20,11 +20,12 @@ export interface Span {
   readonly spanId: string;
   readonly parentId: string | undefined;
   readonly name: string;
-  readonly kind: "internal" | "server" | "consumer";
+  readonly kind: "internal" | "server" | "client" | "consumer";
   /** Start of the span, as wall clock time. */
   readonly startMs: number;
   readonly endMs: number;
-  readonly attributes: Readonly<Record<string, string | number>>;
+  /** A bigint is exported as an integer, and a number as a double. */
+  readonly attributes: Readonly<Record<string, string | number | bigint>>;
   /** Reason of the failure. Undefined if the operation succeeded. */
   readonly error: string | undefined;
 }

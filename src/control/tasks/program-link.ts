@@ -246,7 +246,8 @@ export class ProgramLink implements ProgramSession, ReportListener {
       this.#events.task({
         ...publicFacts(this.#ports, task),
         ...{ lease: text, attempt: task.failures + 1, sender: plainAddress(sender) },
-        ...{ content, contentType, timeoutMs: task.timeoutMs, traceparent: headers.traceparent },
+        ...{ content, contentType, timeoutMs: task.timeoutMs },
+        traceparent: task.traceparent ?? headers.traceparent,
       });
     return { text, lease, deliver };
   }

@@ -4,8 +4,20 @@
  */
 import { asBuffer } from "../../../base/bytes.ts";
 
+/** The counts that add up to a model's input and output. Anthropic reports cached input apart, and Gemini its thinking. */
+const USAGE = {
+  input: [
+    "prompt_tokens",
+    "input_tokens",
+    "cache_read_input_tokens",
+    "cache_creation_input_tokens",
+    "promptTokenCount",
+  ],
+  output: ["completion_tokens", "output_tokens", "candidatesTokenCount", "thoughtsTokenCount"],
+};
+const NAMES = ["total_tokens", "totalTokenCount", ...USAGE.input, ...USAGE.output].join("|");
 /** Matches a reported token count. Text that the model wrote can't match, because its quotes are escaped with backslashes in JSON. */
-const COUNT = /"(total_tokens|input_tokens|output_tokens|totalTokenCount)" *: *(\d{1,12})/g;
+const COUNT = new RegExp(String.raw`"(${NAMES})" *: *(\d{1,12})`, "g");
 /** Number of characters at the end of a part that are searched again with the next part, because a count may be split between the two. */
 const COUNT_LENGTH_MAX = 64;
 
@@ -32,5 +44,11 @@ export class ModelTokens {
       countOf("input_tokens") + countOf("output_tokens"),
     );
     return this.#total - before;
+  }
+
+  get usage(): Record<keyof typeof USAGE, number> {
+    const sumOf = (names: readonly string[]): number =>
+      names.reduce((sum, name) => sum + (this.#counts.get(name) ?? 0), 0);
+    return { input: sumOf(USAGE.input), output: sumOf(USAGE.output) };
   }
 }

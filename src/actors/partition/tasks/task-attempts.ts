@@ -16,6 +16,7 @@ import type { TaskControl } from "../state/pending-task.ts";
 import type { LeaseReport, LeaseReports } from "./task-protocol.ts";
 import { namesOf, type QueuedTask } from "./task-queue.ts";
 import type { TaskQueues } from "./task-queues.ts";
+import { recordAttempt } from "./task-spans.ts";
 
 /** Least time that a program has to find the new owner of a partition. */
 const INHERITED_LEASE_MS_MIN = 30_000;
@@ -66,10 +67,11 @@ export class TaskAttempts {
   }
 
   #cutOff(queued: QueuedTask, nowMs: number): void {
-    const why =
-      timeoutAtMs(queued) <= nowMs
-        ? `took longer than its timeout of ${queued.rules.attemptTimeoutMs} ms`
-        : `was lost: the program ${queued.task.attempt!.program} has stopped, or has not renewed its lease`;
+    const isLate = timeoutAtMs(queued) <= nowMs;
+    recordAttempt(this.#host, queued, isLate ? "timeout" : "lost");
+    const why = isLate
+      ? `took longer than its timeout of ${queued.rules.attemptTimeoutMs} ms`
+      : `was lost: the program ${queued.task.attempt!.program} has stopped, or has not renewed its lease`;
     this.#failed(queued, why, true);
   }
 
@@ -131,6 +133,7 @@ export class TaskAttempts {
 
   #end(queued: QueuedTask, end: AttemptEnd): void {
     queued.isEnding = true;
+    if (end.kind !== "released") recordAttempt(this.#host, queued, end.kind);
     const { messageBytesMax: max } = queued.ask.actor.revision.manifest.limits;
     if (end.kind === "succeeded" && end.content.length > max) {
       const size = `${end.content.length} bytes, and the agent's spec.limits.messageBytesMax is ${max}`;

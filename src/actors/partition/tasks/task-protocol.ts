@@ -34,6 +34,8 @@ export interface ClaimedTask extends TaskFacts {
   readonly ask: number;
   readonly envelope: Uint8Array;
   readonly timeoutMs: number;
+  /** Set if the attempt has a span. */
+  readonly traceparent: string | undefined;
 }
 
 export interface ClaimAnswer {

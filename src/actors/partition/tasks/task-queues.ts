@@ -29,6 +29,7 @@ import { QueuePrograms } from "./queue-programs.ts";
 import { TaskAttempts } from "./task-attempts.ts";
 import type { ClaimAnswer, TaskClaim, TaskPoll } from "./task-protocol.ts";
 import { namesOf, type QueuedTask, TaskQueue } from "./task-queue.ts";
+import { recordAttempt } from "./task-spans.ts";
 import { claimedOf } from "./task-views.ts";
 import { TaskPolls } from "./task-polls.ts";
 
@@ -107,6 +108,8 @@ export class TaskQueues {
     const queued = this.byAsk.get(ask.number);
     if (queued === undefined) return;
     const { queue, onWritten } = queued;
+    if (queue.running.has(queued) && !queued.isEnding)
+      recordAttempt(this.#host, queued, "cancelled");
     if (queue.running.has(queued) && onWritten === undefined)
       this.polls.wake(queue.name, "stopped", 1);
     this.byAsk.delete(ask.number);
@@ -188,12 +191,11 @@ export class TaskQueues {
   }
 
   claim(claim: TaskClaim, answer: (answer: ClaimAnswer) => void): void {
-    const { frames, clock } = this.#host;
+    const { frames } = this.#host;
     frames.whenSpace(SMALL_ENTRY_BYTES + claim.tasksMax * ASK_BYTES, () => {
       const queue = this.queues.get(claim.queue);
       const started = queue && (queue.claimedBy(claim) ?? this.#start(queue, claim));
-      const nowMs = clock.servedMs();
-      const tasks = Array.from(started ?? [], (each) => claimedOf(each, nowMs));
+      const tasks = Array.from(started ?? [], (each) => claimedOf(this.#host, each));
       const respond = (): void => answer({ tasks, ready: this.#readyIn(claim.queue) });
       if (tasks.length === 0) respond();
       else frames.afterCommit(respond);

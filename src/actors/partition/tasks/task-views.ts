@@ -4,17 +4,21 @@ import { idOf } from "../../message/envelope.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import type { ClaimedTask, ListedTask, ProgramAttempts, TaskFacts } from "./task-protocol.ts";
 import type { QueuedTask } from "./task-queue.ts";
+import { attemptTraceparent } from "./task-spans.ts";
 
 function factsOf({ task, ownKey }: QueuedTask): TaskFacts {
   const { envelope, failures, progress } = task;
   return { messageId: idOf(envelope), ownKey, failures: failures?.count ?? 0, progress };
 }
 
-export function claimedOf(queued: QueuedTask, nowMs: number): ClaimedTask {
+export function claimedOf(host: PartitionProcessor, queued: QueuedTask): ClaimedTask {
   const { ask, task, rules } = queued;
   const endMs = Math.min(ask.deadlineMs, task.attempt!.startedMs + rules.attemptTimeoutMs);
-  const { envelope } = task;
-  return { ...factsOf(queued), ask: ask.number, envelope, timeoutMs: endMs - nowMs };
+  const [timeoutMs, traceparent] = [
+    endMs - host.clock.servedMs(),
+    attemptTraceparent(host, queued),
+  ];
+  return { ...factsOf(queued), ask: ask.number, envelope: task.envelope, timeoutMs, traceparent };
 }
 
 export function queuesOf({ tasks, clock }: PartitionProcessor): QueueInfo[] {

@@ -16,9 +16,11 @@ import { asCaxtonError, type ErrorCode } from "../../../base/errors.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
 import { envelopeParts, senderOf } from "../../message/envelope.ts";
 import type { HttpResult } from "../../partition/mail/http-mail.ts";
+import { traceOf } from "../../partition/turns/message-trace.ts";
 import { asBuffer } from "../../../base/bytes.ts";
 import type { HttpEnded, HttpRequested } from "../../worker/from-worker.ts";
 import type { ToWorker } from "../../worker/to-worker.ts";
+import { CallSpan } from "../../egress/call-span.ts";
 import type { CallPermit, HttpGateway } from "../../egress/http-gateway.ts";
 import type { SentByOldServer } from "../../egress/unknown-outcome.ts";
 import type { WorkerPool } from "../worker-pool.ts";
@@ -32,6 +34,8 @@ export interface HttpRequestsOptions {
   readonly pool: Pick<WorkerPool, "control" | "owned" | "post" | "workerOf">;
   /** Times of the server's restores (see NodeIdentity). */
   readonly restoresAtS?: readonly number[] | undefined;
+  /** True if spans are exported. */
+  readonly isTracing?: boolean;
 }
 
 /** Codes of errors after which the partition announces the request again, here or on another node. */
@@ -136,6 +140,10 @@ export class HttpRequests {
     const envelope = asBuffer(message.envelope);
     const { id, sender, content, end } = envelopeParts(envelope, 0);
     const { manifest } = this.#options.revision(message.revision);
+    const trace =
+      this.#options.isTracing === true
+        ? traceOf({ bytes: envelope, offset: 0 }, undefined)
+        : undefined;
     let cancelled: number | undefined;
     try {
       const response = await this.#options.gateway.call({
@@ -161,6 +169,7 @@ export class HttpRequests {
           this.#abort(request, other);
         },
         usedTokens: message.hasFlags ? (tokens) => this.#countTokens(request, tokens) : undefined,
+        span: trace?.isSampled === true ? new CallSpan(trace, request.actor) : undefined,
         signal,
       });
       request.result = { kind: "done", response, cancelled };
