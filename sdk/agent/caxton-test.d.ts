@@ -60,6 +60,20 @@ declare module "caxton/test" {
     readonly closed: Promise<{ readonly code: number; readonly reason: string }>;
   }
 
+  /** One attempt at a task, with its input as the content. docs/agents/tasks.md explains the members. */
+  export interface Task extends Content {
+    readonly contentType: string;
+    readonly idempotencyKey: string;
+    readonly attempt: number;
+    readonly sender: string;
+    readonly signal: AbortSignal;
+    readonly lastProgress: Content | undefined;
+    progress(content: unknown): void;
+  }
+
+  /** Thrown by the handler of a task to fail it without a retry. */
+  export class TaskRejection extends Error {}
+
   /** Error of a call that failed or that the node refused. */
   export interface NodeError extends Error {
     /** Error code from docs/reference/errors.md, such as AGENT_FAILED. */
@@ -82,6 +96,11 @@ declare module "caxton/test" {
     ask(to: string, content: unknown, options?: AskOptions): Promise<Reply>;
     /** Cancels the message that was sent or asked with this id. Resolves before its handler has ended. */
     cancel(to: string, id: string): Promise<CancelOutcome>;
+    /**
+     * Stands in for the program of a queue until the node stops. `queue` is `namespace/name`, or a name in the namespace `default`.
+     * The handler returns the result, or throws to fail the attempt. It keeps running through `restart`.
+     */
+    serve(queue: string, handler: (task: Task) => unknown): Promise<void>;
     /** Where the node serves routes, such as `http://127.0.0.1:40123`. A restart changes it. */
     readonly origin: string;
     /**

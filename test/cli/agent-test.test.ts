@@ -57,6 +57,41 @@ test("a restart is a crash: what was acknowledged stays, and all happens once", 
 });
 `;
 
+const PAYER = `
+export async function onMessage(message, ctx) {
+  const task = ctx.task("bank", message.text, { attemptsMax: 1 });
+  const outcome = await task.then(({ text }) => text, ({ code }) => code);
+  ctx.state.put(message.text, outcome);
+  return outcome;
+}`;
+
+const TASKS = `
+import { assert, startNode, TaskRejection, test } from "caxton/test";
+
+test("a stand-in serves tasks, and keeps its attempt through a restart", async (t) => {
+  const node = await startNode();
+  t.after(() => node.stop());
+  await node.deploy("payer.ts", { manifest: "payer.yaml" });
+  await assert.rejects(node.serve("a b", () => ""), { code: "INVALID_ARGUMENT" });
+  const [begun, restarted] = [Promise.withResolvers(), Promise.withResolvers()];
+  await node.serve("bank", async (task) => {
+    if (task.text === "too much") throw new TaskRejection("no funds");
+    begun.resolve();
+    await restarted.promise;
+    return "paid " + task.text;
+  });
+  const to = "default/payer/a";
+  assert.equal((await node.ask(to, "too much")).text, "TASK_REJECTED");
+  await node.send(to, "5", { id: "pay" });
+  await begun.promise;
+  const restart = node.restart();
+  restarted.resolve();
+  await restart;
+  assert.equal((await node.ask(to, "6")).text, "paid 6");
+  assert.equal((await node.state(to, "5"))?.text, "paid 5");
+});
+`;
+
 const FAILING = `
 import { assert, test } from "caxton/test";
 
@@ -68,6 +103,13 @@ test("starts nodes for the tests and removes their data", () => {
   expect(stdout).toMatch(/pass 2\n[^]*fail 0\n/);
   expect(status).toBe(EXIT.ok);
   expect(readdirSync(root)).toEqual(["good"]);
+});
+
+test("lets a test stand in for the program of a queue", () => {
+  const files = { "payer.ts": PAYER, "payer.yaml": manifest("payer"), "payer.test.ts": TASKS };
+  const { stdout, status } = agentTest("tasks", files);
+  expect(stdout).toMatch(/pass 1\n[^]*fail 0\n/);
+  expect(status).toBe(EXIT.ok);
 });
 
 test("shows a failed test and exits with an error", () => {

@@ -18,6 +18,7 @@ import type {
   NodeOptions,
   Reply,
   SendOptions,
+  Task,
   TestNode,
   TestSocket,
 } from "caxton/test";
@@ -28,6 +29,7 @@ import { failureText } from "../../../src/base/failure-text.ts";
 import { createLogger } from "../../../src/base/log/log.ts";
 import { type RunningServer, startServer } from "../../../src/node/server.ts";
 import { CaxtonError, type CaxtonClient, connect, contentOf } from "../../client-ts/index.ts";
+import { TestPrograms } from "./test-programs.ts";
 import { openSocket } from "./test-socket.ts";
 
 /** Settings for a small node, so that several nodes can run beside the tests. */
@@ -74,6 +76,7 @@ class LocalNode implements TestNode {
   readonly #sets: readonly string[];
   readonly #endings: Promise<void>[] = [];
   readonly #stopped = new AbortController();
+  #programs: TestPrograms | undefined;
 
   constructor(first: Incarnation, sets: readonly string[]) {
     this.#sets = sets;
@@ -109,6 +112,11 @@ class LocalNode implements TestNode {
 
   async cancel(to: string, id: string): Promise<CancelOutcome> {
     return (await this.#now.call((client) => client.cancel(to, id))) as CancelOutcome;
+  }
+
+  async serve(queue: string, handler: (task: Task) => unknown): Promise<void> {
+    const programs = (this.#programs ??= new TestPrograms(() => this.#now));
+    await this.#now.call(() => programs.serve(queue, handler));
   }
 
   get origin(): string {
@@ -147,6 +155,7 @@ class LocalNode implements TestNode {
 
   async stop(): Promise<void> {
     this.#stopped.abort();
+    await this.#programs?.stop();
     await Promise.all([...this.#endings, this.#now.end()]);
   }
 }
@@ -161,11 +170,13 @@ class Incarnation {
   readonly #requests = new AbortController();
   readonly ended = this.#requests.signal;
   readonly origin: string;
+  readonly grpcPort: number;
 
   private constructor(server: RunningServer, directory: string) {
     this.#server = server;
     this.#directory = directory;
     this.origin = `http://127.0.0.1:${server.restPort}`;
+    this.grpcPort = server.grpcPort;
     this.#client = connect({ endpoint: `127.0.0.1:${server.grpcPort}`, attemptsMax: 1 });
     // Prevents an unhandled rejection if no call is in flight when the node crashes.
     this.#crashed.promise.catch(() => undefined);
