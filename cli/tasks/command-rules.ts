@@ -10,7 +10,7 @@ The command gets the task's input on standard input, and these environment varia
   CAXTON_TASK_ATTEMPT          1 for the first attempt
   CAXTON_TASK_SENDER           address of the actor that waits for the result
   CAXTON_TASK_CONTENT_TYPE     content type of the input
-It inherits the other variables, except those of Caxton that have TOKEN or KEY in their name.
+It inherits the other variables, but of Caxton's own only CAXTON_ENDPOINT.
 
 Its exit code decides:
   0      standard output is the result: JSON if it parses, else text if it is UTF-8, else bytes
@@ -18,7 +18,7 @@ Its exit code decides:
   other  the attempt fails, with the same reason. Death by a signal counts as an interruption
 
 The standard streams are sockets, so on Linux the command can't open /dev/stdin or /dev/stderr.
-The result is complete when standard output closes, so redirect that of a background process.
+The result is complete when standard output closes, so redirect the output of background processes.
 A cancellation stops the command's process group. So does the end of its attempt.
 After a timeout or a lost lease, the retry does not wait for a command that uses its grace time.
 The first Ctrl-C or SIGTERM waits for the running commands, and the second stops them.`;

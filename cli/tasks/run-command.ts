@@ -15,8 +15,8 @@ const OUTPUT_BYTES_MAX = 48 * MIB;
 const REASON_LENGTH_MAX = 1900;
 /** Time after a command's exit in which its children, such as tee, can still write to standard error. */
 const LINGER_MS = 1000;
-/** Caxton's own credentials. A command may show its environment to the agent. */
-const CREDENTIAL = /^CAXTON_.*(TOKEN|KEY)/;
+/** Caxton's variables include tokens, keys and secrets, and a command may show its environment to the agent. */
+const HIDDEN = /^CAXTON_(?!ENDPOINT$)/;
 
 export interface CommandLine {
   readonly file: string;
@@ -29,8 +29,9 @@ export async function runCommand(
   task: Task,
   groups: ProcessGroups,
 ): Promise<Blob> {
+  task.signal.throwIfAborted();
   const env = {
-    ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !CREDENTIAL.test(name))),
+    ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !HIDDEN.test(name))),
     CAXTON_TASK_IDEMPOTENCY_KEY: task.idempotencyKey,
     CAXTON_TASK_ATTEMPT: String(task.attempt),
     CAXTON_TASK_SENDER: task.sender,

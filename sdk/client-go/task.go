@@ -49,7 +49,7 @@ func (t *Task) Progress(content any) error {
 	if len(encoded) > progressBytesMax {
 		return fmt.Errorf("progress can have %d bytes, not %d", progressBytesMax, len(encoded))
 	}
-	// The node would end the stream, and with it all other tasks.
+	// The agent would get it as bytes.
 	if text, ok := content.(string); ok && !utf8.ValidString(text) {
 		return fmt.Errorf("the progress is not valid UTF-8 (%w): use []byte", Code("INVALID_CONTENT"))
 	}
@@ -131,6 +131,8 @@ func (t *Task) run(ctx context.Context, handler TaskHandler, resultBytesMax int,
 		result = ""
 	}
 	succeeded.Content, succeeded.ContentType, err = encode(result)
+	// The report is written later, and the handler may use its buffer again.
+	succeeded.Content = bytes.Clone(succeeded.Content)
 	if size := len(succeeded.Content); size > resultBytesMax {
 		err = fmt.Errorf("the content has %d bytes; limits.messageBytesMax is %d", size, resultBytesMax)
 	}

@@ -298,7 +298,8 @@ export class QueueServer implements TaskServer {
 
   #closeIfDone(): void {
     if (!this.#isDone()) return;
-    this.#stream?.end({ ...NO_FIELDS, done: true });
+    // After `done`, the node would run the tasks of a closed client again, as if they had not begun.
+    this.#stream?.end({ ...NO_FIELDS, done: this.#attempts.size === 0 });
     this.#stream = undefined;
   }
 

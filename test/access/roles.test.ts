@@ -184,7 +184,8 @@ describe("a task runner", () => {
     const program = runner.serve("pay/bank", () => "");
     await program.ready;
     const queuesOf = async ({ tasks }: CaxtonClient) => (await tasks.listQueues({})).queues;
-    expect([await queuesOf(admin), await queuesOf(shop)]).toMatchObject([[{ name: "bank" }], []]);
+    await expect.poll(() => queuesOf(admin)).toMatchObject([{ name: "bank" }]);
+    expect(await queuesOf(shop)).toEqual([]);
     await admin.tokens.revokeToken({ name: "bank" });
     expect(await codeOf(program.closed)).toBe("UNAUTHENTICATED");
   });

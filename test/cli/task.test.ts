@@ -5,6 +5,8 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "no
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { runCommand as runTaskCommand } from "../../cli/tasks/run-command.ts";
+import type { Task } from "../../sdk/client-ts/index.ts";
 import { EXIT } from "../../src/base/exit-codes.ts";
 import { runCommand } from "../support/command-line.ts";
 import { LAUNCHER } from "../support/server.ts";
@@ -100,7 +102,7 @@ test("a command gets the facts of its attempt and its arguments, but not the tok
   const words = ["$HOME; x", "-o", "--help", "--"];
   serve("default/facts", ["sh", "-c", script, "sh", ...words], [], {
     CAXTON_TOKEN: "the-secret",
-    CAXTON_OPERATOR_TOKEN: "the-secret",
+    CAXTON_SECRET_MODEL: "the-secret",
   });
   const { result } = await agent.run({ queue: "facts", idempotencyKey: "a b", retryDelayMs: 0 });
   expect(String(result).split("\n")).toEqual(
@@ -157,6 +159,12 @@ test("the second signal stops the commands, and reports their interruption", asy
   program.child.kill("SIGINT");
   expect([await program.code, (await outcome).code]).toEqual([EXIT.interrupted, "OUTCOME_UNKNOWN"]);
   await ended(pid);
+});
+
+test("a task that was aborted on its way starts no command", async () => {
+  const task = { signal: AbortSignal.abort(new Error("stopping")) } as Task;
+  const command = { file: "sh", args: ["-c", "exit 0"] };
+  await expect(runTaskCommand(command, task, undefined as never)).rejects.toThrow("stopping");
 });
 
 test("no command outlives a program that is killed", async () => {

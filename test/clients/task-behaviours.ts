@@ -160,6 +160,7 @@ export const TASKS: Behaviours = {
     expect(await agent.outcomes(name)).toMatchObject([{ code: "OUTCOME_UNKNOWN" }]);
     await client("close", {});
     await Promise.all([closed.running, closed.aborted()]);
+    expect(await agent.outcomes(`${name}-closed`)).toMatchObject([{ code: "OUTCOME_UNKNOWN" }]);
   },
 
   async "stops serving without the permission, with a wrong token, or with a wrong queue"(scene) {

@@ -112,7 +112,7 @@ test.concurrent.for([
     "/v1/chat/completions",
     "chat",
     "openai",
-    '{"usage":{"prompt_tokens":7,"completion_tokens":3,"total_tokens":10}}',
+    '{"usage":{"prompt_tokens":7,"cache_read_input_tokens":5,"completion_tokens":3,"total_tokens":10}}',
   ],
   ["/v1/responses", "chat", "openai", '{"usage":{"input_tokens":7,"output_tokens":3}}'],
   [

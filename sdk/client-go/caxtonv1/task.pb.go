@@ -28,7 +28,7 @@ type TaskReportKind int32
 const (
 	TaskReportKind_TASK_REPORT_KIND_UNSPECIFIED TaskReportKind = 0
 	// The content is the attempt's progress, of at most 16 KiB. The node keeps the newest, and may skip earlier ones.
-	// If it does not fit its type, the type becomes application/octet-stream.
+	// If the content is not valid for its content type, the type becomes application/octet-stream.
 	TaskReportKind_TASK_REPORT_KIND_PROGRESS TaskReportKind = 1
 	// The content is the task's result.
 	TaskReportKind_TASK_REPORT_KIND_SUCCEEDED TaskReportKind = 2

@@ -52,7 +52,10 @@ class TaskServer:
         await self._end()
 
     def _start(self, attempt: Attempt) -> None:
-        threading.Thread(target=self._handle, args=[attempt], name="caxton-task", daemon=True).start()
+        try:
+            threading.Thread(target=self._handle, args=[attempt], name="caxton-task", daemon=True).start()
+        except RuntimeError as no_thread:
+            attempt.raised(no_thread)
 
     def _handle(self, attempt: Attempt) -> None:
         try:

@@ -1,21 +1,21 @@
-/**
- * Counts the tokens that a model has used, as its API reports them in JSON or in server-sent events: `total_tokens`
- * (OpenAI), `input_tokens` and `output_tokens` (Anthropic) or `totalTokenCount` (Gemini).
- */
+/** Counts the tokens that a model has used, as the APIs of OpenAI, Anthropic and Gemini report them in JSON or in server-sent events. */
 import { asBuffer } from "../../../base/bytes.ts";
+import { maxOf } from "../../../base/collections/long-lists.ts";
 
-/** The counts that add up to a model's input and output. Anthropic reports cached input apart, and Gemini its thinking. */
+/** For each API, the counts that add up to the input and the output. A proxy may report those of several APIs. */
 const USAGE = {
   input: [
-    "prompt_tokens",
-    "input_tokens",
-    "cache_read_input_tokens",
-    "cache_creation_input_tokens",
-    "promptTokenCount",
+    ["prompt_tokens"],
+    ["input_tokens", "cache_read_input_tokens", "cache_creation_input_tokens"],
+    ["promptTokenCount"],
   ],
-  output: ["completion_tokens", "output_tokens", "candidatesTokenCount", "thoughtsTokenCount"],
+  output: [
+    ["completion_tokens"],
+    ["output_tokens"],
+    ["candidatesTokenCount", "thoughtsTokenCount"],
+  ],
 };
-const NAMES = ["total_tokens", "totalTokenCount", ...USAGE.input, ...USAGE.output].join("|");
+const NAMES = ["total_tokens", "totalTokenCount", USAGE.input, USAGE.output].flat(2).join("|");
 /** Matches a reported token count. Text that the model wrote can't match, because its quotes are escaped with backslashes in JSON. */
 const COUNT = new RegExp(String.raw`"(${NAMES})" *: *(\d{1,12})`, "g");
 /** Number of characters at the end of a part that are searched again with the next part, because a count may be split between the two. */
@@ -49,6 +49,6 @@ export class ModelTokens {
   get usage(): Record<keyof typeof USAGE, number> {
     const sumOf = (names: readonly string[]): number =>
       names.reduce((sum, name) => sum + (this.#counts.get(name) ?? 0), 0);
-    return { input: sumOf(USAGE.input), output: sumOf(USAGE.output) };
+    return { input: maxOf(USAGE.input.map(sumOf)), output: maxOf(USAGE.output.map(sumOf)) };
   }
 }

@@ -133,9 +133,11 @@ export class TaskAttempts {
 
   #end(queued: QueuedTask, end: AttemptEnd): void {
     queued.isEnding = true;
-    if (end.kind !== "released") recordAttempt(this.#host, queued, end.kind);
     const { messageBytesMax: max } = queued.ask.actor.revision.manifest.limits;
-    if (end.kind === "succeeded" && end.content.length > max) {
+    const isTooLarge = end.kind === "succeeded" && end.content.length > max;
+    if (end.kind !== "released")
+      recordAttempt(this.#host, queued, isTooLarge ? "rejected" : end.kind);
+    if (isTooLarge) {
       const size = `${end.content.length} bytes, and the agent's spec.limits.messageBytesMax is ${max}`;
       this.#tasks.fail(queued, "TASK_REJECTED", `has run, but its result has ${size}`);
     } else if (end.kind === "succeeded") this.#tasks.succeed(queued, end);

@@ -26,7 +26,7 @@ export const TaskReportKind = {
   UNSPECIFIED: "TASK_REPORT_KIND_UNSPECIFIED",
   /**
    * PROGRESS - The content is the attempt's progress, of at most 16 KiB. The node keeps the newest, and may skip earlier ones.
-   * If it does not fit its type, the type becomes application/octet-stream.
+   * If the content is not valid for its content type, the type becomes application/octet-stream.
    */
   PROGRESS: "TASK_REPORT_KIND_PROGRESS",
   /** SUCCEEDED - The content is the task's result. */

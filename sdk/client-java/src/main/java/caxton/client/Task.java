@@ -108,6 +108,11 @@ public final class Task {
     reports.accept(report);
   }
 
+  /** Ends an attempt whose handler could not start. */
+  void fail(Throwable failure) {
+    reports.accept(failureOf(failure));
+  }
+
   private Content interruptibly(TaskHandler handler) throws Exception {
     synchronized (lock) {
       thread = Thread.currentThread();

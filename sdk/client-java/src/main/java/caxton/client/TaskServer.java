@@ -202,7 +202,11 @@ public final class TaskServer implements AutoCloseable {
     if (isAborting) {
       task.cancel();
     }
-    Futures.THREADS.execute(() -> task.run(handler, resultBytesMax));
+    try {
+      Futures.THREADS.execute(() -> task.run(handler, resultBytesMax));
+    } catch (OutOfMemoryError noThread) {
+      task.fail(noThread);
+    }
   }
 
   private void report(TaskReport report) {
@@ -263,7 +267,8 @@ public final class TaskServer implements AutoCloseable {
       while (!isHalfClosed && terms != null && leases.hasReports() && attempt.isReady()) {
         attempt.sendMessage(leases.takeReports());
       }
-      if (!isHalfClosed && isDone()) {
+      // After done, the node would run the tasks of a closed client again, as if they had not begun.
+      if (!isHalfClosed && isDraining && leases.isEmpty()) {
         isHalfClosed = true;
         attempt.sendMessage(ServeTasksRequest.newBuilder().setDone(true).build());
         attempt.halfClose();
