@@ -101,6 +101,13 @@ declare module "caxton/test" {
      * The handler returns the result, or throws to fail the attempt. It keeps running through `restart`.
      */
     serve(queue: string, handler: (task: Task) => unknown): Promise<void>;
+    /**
+     * Moves the agents' clock ahead by `ms`. Timers, deadlines, retries and schedules fall due in their order, and each is handled
+     * before the clock moves on. The clock waits for turns, HTTP calls and served tasks, and rejects if they last 30 seconds.
+     */
+    advance(ms: number): Promise<void>;
+    /** The time that agents read, like `Date.now()`. It also passes by itself. */
+    readonly now: number;
     /** Where the node serves routes, such as `http://127.0.0.1:40123`. A restart changes it. */
     readonly origin: string;
     /**

@@ -12,3 +12,12 @@ export const systemClock: Clock = {
   wallMs: () => Date.now(),
   monotonicMs: () => performance.now(),
 };
+
+/** Returns a clock that is ahead by the first number of `skippedMs`. Threads share that number, and tests of agents raise it. */
+export function skipping(clock: Clock, skippedMs: Float64Array | undefined): Clock {
+  if (skippedMs === undefined) return clock;
+  return {
+    wallMs: () => clock.wallMs() + skippedMs[0]!,
+    monotonicMs: () => clock.monotonicMs() + skippedMs[0]!,
+  };
+}

@@ -30,6 +30,8 @@ export interface KernelOptions {
   readonly waiting?: WaitingMessages | undefined;
   /** Receives the tracing spans of turns, HTTP calls and tasks. If undefined, no spans are created. */
   readonly spans?: SpanSink | undefined;
+  /** Time by which a test has moved the agents' clock ahead, in shared memory. */
+  readonly skippedMs?: Float64Array | undefined;
   /** Called at named points in the code, so that tests can kill the process there. */
   readonly faultPoint?: (name: string) => void;
   /** Connects the node to its cluster, which then assigns its partitions. If undefined, the node owns all partitions. */

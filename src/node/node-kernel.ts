@@ -1,6 +1,6 @@
 /** Creates a node's kernel: the operations for the API, on the partitions that node-runtime.ts runs. */
 import type { BackupBegin } from "../base/backup-format.ts";
-import { systemClock } from "../base/clock.ts";
+import { skipping, systemClock } from "../base/clock.ts";
 import { hasCode } from "../base/errors.ts";
 import { systemScheduler } from "../base/scheduler.ts";
 import {
@@ -54,7 +54,7 @@ import { createRuntime, type KernelCallbacks, type Runtime } from "./node-runtim
 
 const TOMBSTONES_WAIT_MS = 500;
 
-export type RunningKernel = NodeKernel & { stop(): Promise<void> };
+export type RunningKernel = NodeKernel & Pick<Runtime, "nextWork"> & { stop(): Promise<void> };
 
 export function createKernel(
   options: KernelOptions,
@@ -64,7 +64,8 @@ export function createKernel(
   const { config, log, storage, watcher, faultPoint = () => undefined } = options;
   const { registry, namespaces, identity, tombstones } = data;
   const { limits } = config;
-  const nowMs = (): number => systemClock.wallMs();
+  const agentClock = skipping(systemClock, options.skippedMs);
+  const nowMs = (): number => agentClock.wallMs();
 
   const builds = new BuildProcesses(limits);
   const callbacks = new Late<KernelCallbacks>();
@@ -275,7 +276,7 @@ export function createKernel(
       restoresAtS: identity.restoresAtS,
       ownPartitions: () => pool.open,
     }),
-    schedules: new ScheduleAdmin(partitions, systemClock),
+    schedules: new ScheduleAdmin(partitions, agentClock),
     actors,
     deadLetters: new DeadLetterAdmin(partitions),
     replacements: new RevertAdmin({
@@ -318,6 +319,7 @@ export function createKernel(
     secrets: runtime.secrets,
     node,
     tasks,
+    nextWork: runtime.nextWork,
     async start() {
       tombstones.changes.watch();
       await runtime.start();

@@ -173,6 +173,7 @@ export function createPool(options: KernelOptions, data: KernelData, inputs: Poo
       snapshots: config.snapshots,
       slowTurnMs: config.log.slowTurnMs,
       tracing: spans !== undefined,
+      skippedMs: options.skippedMs,
     },
     startThread: startWorkerThread,
     blobs,

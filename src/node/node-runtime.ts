@@ -1,7 +1,8 @@
 /** Creates the parts of the kernel that run partitions: the worker pool, the routing of messages, and the link to the cluster. */
 import { smallContentBytesMax } from "../base/config/message-limits.ts";
 import { NOTHING_DELIVERED } from "../actors/contract/index.ts";
-import { systemClock } from "../base/clock.ts";
+import { skipping, systemClock } from "../base/clock.ts";
+import { minOf, sum } from "../base/collections/long-lists.ts";
 import { CaxtonError } from "../base/errors.ts";
 import { Rates } from "../base/rate-limits/rates.ts";
 import { systemScheduler } from "../base/scheduler.ts";
@@ -12,6 +13,7 @@ import { AgentAnnouncer, ModuleSupply } from "../control/index.ts";
 import { HttpGateway, type SecretSharing, SecretStore } from "../actors/egress/index.ts";
 import { LogAppender } from "../actors/log/index.ts";
 import { EventFeed, RecentOutputs } from "../actors/feeds/index.ts";
+import type { NextWork } from "../actors/partition/index.ts";
 import type { KernelData, KernelOptions } from "./kernel-options.ts";
 import {
   ClockWatch,
@@ -53,6 +55,8 @@ export interface Runtime {
   readonly cluster: Cluster;
   readonly streams: IngressRouter;
   readonly pause: ServerPause;
+  /** For tests of agents, on a single node. Also sends the scheduled messages that are due. */
+  readonly nextWork: (servedQueues: readonly string[]) => Promise<NextWork>;
   /** Starts the workers. A single node also opens all partitions. A node of a cluster gets its partitions later, when it joins. */
   start(): Promise<void>;
   /** Starts running the agents' schedules. The kernel calls it once each open partition has logged all deployed agents. */
@@ -144,7 +148,8 @@ export function createRuntime(
     (partition) => pool.partition(partition).isOwned,
   );
 
-  const schedules = new ScheduleRunner({ ...time, own, tasks });
+  const agentClock = skipping(systemClock, options.skippedMs);
+  const schedules = new ScheduleRunner({ ...time, clock: agentClock, own, tasks });
   const pause: ServerPause = new ServerPause({
     storage,
     identity,
@@ -258,6 +263,17 @@ export function createRuntime(
     cluster,
     streams,
     pause,
+    async nextWork(servedQueues) {
+      const scheduleMs = await schedules.nextMs();
+      const parts = await Promise.all(
+        Array.from({ length: partitions }, (_, partition) =>
+          own.query({ kind: "next-work", partition, servedQueues, allowsStale: true }),
+        ),
+      );
+      const inMs = minOf([scheduleMs - agentClock.wallMs(), ...parts.map((part) => part.inMs)]);
+      const busy = parts.find((part) => part.busy !== undefined)?.busy;
+      return { busy, inMs: Math.max(0, inMs), turns: sum(parts.map(({ turns }) => turns)) };
+    },
     async start() {
       await pause.open(tasks);
       memory.start(tasks);

@@ -4,6 +4,8 @@ import { resolve } from "node:path";
 import type { AgentRefusal } from "../actors/message/index.ts";
 import type { NodeKernel } from "../actors/contract/index.ts";
 import type { PartitionHost } from "../actors/pool/index.ts";
+import type { KernelOptions } from "./kernel-options.ts";
+import type { RunningKernel } from "./node-kernel.ts";
 import { startKernel } from "./start-kernel.ts";
 import {
   ApiMetrics,
@@ -53,6 +55,7 @@ export interface RunningServer {
   readonly consoleUrl: string | undefined;
   /** Resolves with true when the node's replica of the data is complete, or with false if the node stops first. */
   readonly caughtUp: Promise<boolean>;
+  readonly nextWork: RunningKernel["nextWork"];
   /** Accepts no more work, finishes the calls in flight and releases all resources. */
   stop(): Promise<void>;
 }
@@ -61,6 +64,7 @@ export async function startServer(
   live: LiveConfig,
   log: Logger,
   recentLog = new RecentLog(),
+  skippedMs?: Float64Array,
 ): Promise<RunningServer> {
   const config = live.current;
   followConfig(live, log);
@@ -95,7 +99,12 @@ export async function startServer(
   openedPipeline.resolve(pipeline);
   const spans = await startTracing(config, log, metrics, lifecycle);
   const watchers = { log, watcher: metrics, spans, onRefusal: auditRefusal.bind(null, audit) };
-  const { kernel, cluster, rates } = await startKernelAndCluster(live, opened, watchers, lifecycle);
+  const { kernel, cluster, rates } = await startKernelAndCluster(
+    live,
+    opened,
+    { ...watchers, skippedMs },
+    lifecycle,
+  );
   metrics.archive.source = kernel.archive;
   pipeline.rates = new MessageRates({ rates, kernel, config: live, metrics: metrics.rates });
   const receiving = new Receiving(live);
@@ -120,6 +129,7 @@ export async function startServer(
     restPort: rest.port,
     consolePort: api.consolePort,
     consoleUrl: consoleUrlOf(api),
+    nextWork: kernel.nextWork,
     caughtUp: nats?.started() ?? Promise.resolve(true),
     stop: () => {
       readiness.stopping();
@@ -186,9 +196,9 @@ interface Watchers {
 async function startKernelAndCluster(
   live: LiveConfig,
   { storage, availability, nats }: OpenedStorage,
-  watchers: Watchers,
+  watchers: Watchers & Pick<KernelOptions, "skippedMs">,
   lifecycle: Lifecycle,
-): Promise<{ kernel: NodeKernel; cluster: ClusterNode | undefined; rates: NodeRates }> {
+): Promise<{ kernel: RunningKernel; cluster: ClusterNode | undefined; rates: NodeRates }> {
   const config = live.current;
   const { log } = watchers;
   const rates = await startRates(config, log, watchers.watcher, lifecycle);

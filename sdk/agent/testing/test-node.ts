@@ -6,10 +6,12 @@
  *    no call after that moment.
  * 2. stop() stops all servers that were started and deletes their directories.
  */
+import { randomUUID } from "node:crypto";
 import { constants, cpSync, rmSync } from "node:fs";
 import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
 import type {
   AskOptions,
   CancelOutcome,
@@ -27,8 +29,10 @@ import { readAgent } from "../../../cli/agent-source.ts";
 import { LiveConfig } from "../../../src/base/config/live-config.ts";
 import { failureText } from "../../../src/base/failure-text.ts";
 import { createLogger } from "../../../src/base/log/log.ts";
+import type { NextWork } from "../../../src/actors/partition/index.ts";
 import { type RunningServer, startServer } from "../../../src/node/server.ts";
 import { CaxtonError, type CaxtonClient, connect, contentOf } from "../../client-ts/index.ts";
+import { skipTime } from "./skip-time.ts";
 import { TestPrograms } from "./test-programs.ts";
 import { openSocket } from "./test-socket.ts";
 
@@ -58,8 +62,18 @@ export async function startNode({
     await writeFile(join(directory, SECRETS, name), value, { mode: 0o600 });
   }
   const sets = Object.entries(settings).map(([key, value]) => `${key}=${String(value)}`);
-  return new LocalNode(await Incarnation.start(directory, sets), sets);
+  const skippedMs = new Float64Array(new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT));
+  const setup = { sets, skippedMs };
+  return new LocalNode(await Incarnation.start(directory, setup), setup);
 }
+
+/** What a node keeps through its restarts. */
+interface Setup {
+  readonly sets: readonly string[];
+  readonly skippedMs: Float64Array;
+}
+
+const errorOf = (code: string, text: string): Error => new NodeError(code, text);
 
 class NodeError extends Error {
   readonly code: string;
@@ -73,13 +87,15 @@ class NodeError extends Error {
 
 class LocalNode implements TestNode {
   #now: Incarnation;
-  readonly #sets: readonly string[];
+  readonly #setup: Setup;
+  /** The receivers of the asks in flight, by id. */
+  readonly #asks = new Map<string, string>();
   readonly #endings: Promise<void>[] = [];
   readonly #stopped = new AbortController();
   #programs: TestPrograms | undefined;
 
-  constructor(first: Incarnation, sets: readonly string[]) {
-    this.#sets = sets;
+  constructor(first: Incarnation, setup: Setup) {
+    this.#setup = setup;
     this.#now = first;
   }
 
@@ -100,7 +116,11 @@ class LocalNode implements TestNode {
   }
 
   async ask(to: string, content: unknown, options: AskOptions = {}): Promise<Reply> {
-    const { message } = await this.#now.call((client) => client.ask(to, content, options));
+    const { id = randomUUID() } = options;
+    this.#asks.set(id, to);
+    const { message } = await this.#now
+      .call((client) => client.ask(to, content, { ...options, id }))
+      .finally(() => this.#asks.delete(id));
     const { sender, performative, contentType, headers } = message;
     return Object.assign(contentOf(message.content), {
       sender,
@@ -119,6 +139,27 @@ class LocalNode implements TestNode {
     await this.#now.call(() => programs.serve(queue, handler));
   }
 
+  async advance(ms: number): Promise<void> {
+    for (const [id, address] of this.#asks) {
+      while (this.#asks.has(id) && !(await this.#hasArrived(id, address))) await delay(1);
+    }
+    const nextWork = (): Promise<NextWork> => this.#now.nextWork(this.#programs?.queues ?? []);
+    const skip = (stepMs: number): void => void (this.#setup.skippedMs[0]! += stepMs);
+    await skipTime({ nextWork, skip, errorOf }, ms);
+  }
+
+  async #hasArrived(id: string, address: string): Promise<boolean> {
+    const found = await this.#now
+      .call((client) => client.actors.getActor({ address }))
+      .catch(() => undefined);
+    const isOpen = found?.waits.some(({ messageId }) => messageId === id) === true;
+    return isOpen || (found?.actor?.mailboxMessages ?? 0) > 0;
+  }
+
+  get now(): number {
+    return Date.now() + this.#setup.skippedMs[0]!;
+  }
+
   get origin(): string {
     return this.#now.origin;
   }
@@ -130,7 +171,6 @@ class LocalNode implements TestNode {
   async connect(path: string, as?: { user: string; address: string }): Promise<TestSocket> {
     checkPath(path);
     const token = as && (await this.#now.call((client) => client.tokens.createUserToken(as)));
-    const errorOf = (code: string, text: string): Error => new NodeError(code, text);
     const host = { node: () => this.#now, stopped: this.#stopped.signal, errorOf };
     return openSocket(host, path, token?.secret);
   }
@@ -150,7 +190,7 @@ class LocalNode implements TestNode {
     const directory = await newDirectory();
     this.#now.crash(directory);
     this.#endings.push(this.#now.end());
-    this.#now = await Incarnation.start(directory, this.#sets);
+    this.#now = await Incarnation.start(directory, this.#setup);
   }
 
   async stop(): Promise<void> {
@@ -182,13 +222,18 @@ class Incarnation {
     this.#crashed.promise.catch(() => undefined);
   }
 
-  static async start(directory: string, sets: readonly string[]): Promise<Incarnation> {
+  static async start(directory: string, { sets, skippedMs }: Setup): Promise<Incarnation> {
     const folders = [
       `storage.directory=${join(directory, DATA)}`,
       `egress.secretsDirectory=${join(directory, SECRETS)}`,
     ];
     const config = new LiveConfig({ sets: [...SETTINGS, ...folders, ...sets] });
-    return new Incarnation(await startServer(config, createLogger(config.current.log)), directory);
+    const log = createLogger(config.current.log);
+    return new Incarnation(await startServer(config, log, undefined, skippedMs), directory);
+  }
+
+  nextWork(servedQueues: readonly string[]): Promise<NextWork> {
+    return this.call(() => this.#server.nextWork(servedQueues));
   }
 
   async call<A>(make: (client: CaxtonClient) => Promise<A>): Promise<A> {

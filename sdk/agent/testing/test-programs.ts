@@ -17,6 +17,8 @@ export interface ServerPort {
 const SLOTS = 1000;
 
 export class TestPrograms {
+  /** In the form `namespace/name`. */
+  readonly queues: string[] = [];
   readonly #client: Promise<CaxtonClient>;
   readonly #listener = createServer({ noDelay: true }, (socket) => this.#forward(socket));
   readonly #server: () => ServerPort;
@@ -32,6 +34,7 @@ export class TestPrograms {
     const name = queue.includes("/") ? queue : `default/${queue}`;
     const options = { slots: SLOTS, onWarning: () => undefined };
     await (await this.#client).serve(name, handler, options).ready;
+    this.queues.push(name);
   }
 
   async stop(): Promise<void> {
@@ -42,6 +45,7 @@ export class TestPrograms {
   #forward(socket: Socket): void {
     const { grpcPort: port, ended: signal } = this.#server();
     const upstream = createConnection({ host: "127.0.0.1", port, noDelay: true, signal });
-    pipeline(socket, upstream, socket, () => undefined);
+    pipeline(socket, upstream, () => socket.destroy());
+    pipeline(upstream, socket, () => upstream.destroy());
   }
 }

@@ -17,6 +17,7 @@ export { isStuckReceiver } from "./intake/stalls.ts";
 export { OUTDATED_EXAMPLES_MAX } from "./queries.ts";
 export type {
   AgentShareInfo,
+  NextWork,
   PartitionActivity,
   PartitionCounts,
   RetriableLetter,

@@ -17,7 +17,7 @@ import type { BlobPart } from "./state/blob-ports.ts";
 import type { ControlFollowUp } from "./control-follow-up.ts";
 import { featureOf } from "./control.ts";
 import type { PartitionLogEnd } from "./frames/frame-pipeline.ts";
-import type { Clock } from "../../base/clock.ts";
+import { type Clock, skipping } from "../../base/clock.ts";
 import type { Span } from "../../base/tracing/trace.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import { MinHeap } from "../../base/collections/heap.ts";
@@ -70,6 +70,8 @@ export interface PartitionPorts extends TurnPorts {
   damaged(address: string | undefined, damage: Unreadable): void;
   /** Whether the process has recently been short of memory. */
   isMemoryScarce(): boolean;
+  /** See `skipping`. */
+  readonly skippedMs?: Float64Array | undefined;
   /** Set if spans are exported. */
   readonly span?: ((span: Span) => void) | undefined;
 }
@@ -118,7 +120,7 @@ export class PartitionProcessor {
     this.ports = ports;
     this.recoveredPending = state.counters.pending;
     ports.reviewQuotas(state);
-    this.clock = new PartitionClock(ports.clock, state.time);
+    this.clock = new PartitionClock(skipping(ports.clock, ports.skippedMs), state.time);
     this.frames = new FramePipeline(
       identity,
       log,
@@ -193,6 +195,17 @@ export class PartitionProcessor {
 
   /** Time in milliseconds until `tick` has work. Infinity if no work is scheduled. */
   get tickInMs(): number {
+    const pollMs = this.tasks.polls.nextTickMs + this.state.time.pausedMs;
+    return this.inMs(Math.min(this.quietEndMs, pollMs));
+  }
+
+  /** Like `tickInMs`, but only for work that agents notice. */
+  get workInMs(): number {
+    return this.inMs(Infinity);
+  }
+
+  /** `upkeepMs` is on the `elapsedMs` clock. */
+  private inMs(upkeepMs: number): number {
     if (this.crashSuspects.isWaiting || this.cancellations.hasWork) return 0;
     const { timerQueue, askDeadlines, time } = this.state;
     const { upgrades, backoff, turns } = this;
@@ -208,7 +221,7 @@ export class PartitionProcessor {
     );
     const dueMs = Math.min(
       isPaused ? Infinity : timerQueue.minKey,
-      this.quietEndMs,
+      upkeepMs,
       servedMs + time.pausedMs,
     );
     return dueMs === Infinity ? Infinity : dueMs - this.clock.elapsedMs();

@@ -42,6 +42,7 @@ export const OUTDATED_EXAMPLES_MAX = 3;
 export type WorkerQueryKind =
   | Exclude<CommandKind, "timed-out">
   | "blobs"
+  | "next-work"
   | "quota-use"
   | "rehearse"
   | "renewal-obstacles"

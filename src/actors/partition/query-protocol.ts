@@ -71,6 +71,8 @@ interface Reads {
   waiting: [unknown, WaitingWork];
   status: [unknown, PartitionCounts];
   supervisor: [{ readonly actorsMax: number }, SupervisorNode];
+  /** Only a node in a test asks this, and only its own partitions. */
+  "next-work": [NextWorkQuery, NextWork];
   /** Quota usage of the partition's worker. Without `isAll`, covers only agents and namespaces that have a quota. */
   "quota-use": [{ readonly isAll: boolean }, WorkerReport | undefined];
 }
@@ -110,6 +112,20 @@ export type Query<K extends QueryKind = QueryKind> = {
 }[K];
 
 export type QueryAnswers = { [K in QueryKind]: Requests[K][1] };
+
+export interface NextWorkQuery {
+  /** The queues whose waiting tasks will start soon. */
+  readonly servedQueues: readonly string[];
+}
+
+export interface NextWork {
+  /** Names the work that is in progress, if any. */
+  readonly busy: string | undefined;
+  /** Time until a timer, deadline or retry is due. May be Infinity. */
+  readonly inMs: number;
+  /** Number of turns so far. */
+  readonly turns: number;
+}
 
 export interface RetriableLetter extends DeadLetter {
   /** Set if a retry would be refused. */

@@ -5,6 +5,7 @@ import type { Query, QueryAnswers } from "../partition/query-protocol.ts";
 import { addressOf } from "../partition/control.ts";
 import { TASK_QUERIES } from "../partition/tasks/task-protocol.ts";
 import type { HostedPartition } from "./hosted-partition.ts";
+import { nextWorkOf } from "./next-work.ts";
 import type { WorkerQuotas } from "./quotas/worker-quotas.ts";
 
 export interface QueryPorts {
@@ -26,6 +27,7 @@ const HANDLERS: Handlers = {
     quotas.takeGrants(query);
     reply(undefined);
   },
+  "next-work": (query, ports, reply) => reply(nextWorkOf(ports.partition(query.partition), query)),
   stall: ({ partition, address, limits }, ports, reply) => {
     const { stream, phase } = ports.partition(partition);
     reply(phase === "open" ? stream.stalls.check(address, limits) : undefined);

@@ -198,6 +198,7 @@ export class Shard {
       },
       isMemoryScarce: () =>
         this.scarceUntilMs > 0 && ports.clock.monotonicMs() < this.scarceUntilMs,
+      skippedMs: start.skippedMs,
       span: start.tracing ? (span) => output.span(span) : undefined,
       callerRefused: (sender, receiver) => refusals.add(sender, receiver),
       logError: (actor, text, level) => {

@@ -43,6 +43,8 @@ export interface WorkerStart {
   /** Turns that take longer are reported as slow. 0 turns the reports off. */
   readonly slowTurnMs: number;
   readonly tracing: boolean;
+  /** See `skipping` in src/base/clock.ts. */
+  readonly skippedMs?: Float64Array | undefined;
   /** Memory that the worker shares with its watchdog (see step-report.ts). */
   readonly shared: SharedArrayBuffer;
   /** Lock that makes retries of suspected poison messages run one at a time. All workers of the node share it (see ../partition/crash-suspects.ts). */

@@ -59,6 +59,10 @@ export class BackgroundWakes {
     return this.#jobs.size > 0 && this.#jobs.values().some(({ hasWork }) => hasWork);
   }
 
+  get isScanning(): boolean {
+    return this.#jobs.size > 0;
+  }
+
   get tickInMs(): number {
     const atMs = this.#changed.size > 0 ? 0 : this.#lookAtMs;
     const isIdle = atMs === Infinity || this.#host.state.sleepers.count === 0;

@@ -57,6 +57,10 @@ export class Expiry {
     return this.#job?.hasWork === true;
   }
 
+  get isChecking(): boolean {
+    return this.#job !== undefined;
+  }
+
   get tickInMs(): number {
     const isIdle = this.#nextCheckMs === Infinity || this.#job !== undefined;
     return isIdle ? Infinity : this.#nextCheckMs - this.#host.clock.elapsedMs();

@@ -163,11 +163,10 @@ export class TaskQueues {
     }
   }
 
-  /** On the `servedMs` clock. */
+  /** On the `servedMs` clock. The polls have a time of their own. */
   get nextTickMs(): number {
-    const { polls, attempts } = this;
     if (this.#jobs.length > 0) return 0;
-    return Math.min(this.#retries.minKey, polls.nextTickMs, attempts.nextTickMs);
+    return Math.min(this.#retries.minKey, this.attempts.nextTickMs);
   }
 
   tick(nowMs: number): void {

@@ -64,12 +64,21 @@ export class ScheduleRunner {
     for (const schedules of this.partitions.values()) void schedules.check();
   }
 
+  /** Sends the messages that are due, and resolves with the wall-clock time of the next one. */
+  async nextMs(): Promise<number> {
+    const all = [...this.partitions.values()];
+    await Promise.all(all.map((schedules) => schedules.check()));
+    return minOf(all.map(({ nextMs }) => nextMs));
+  }
+
   stop(): void {
     this.follow(new Set());
   }
 }
 
 class PartitionSchedules {
+  /** Wall-clock time of the next run, as of the last check. */
+  nextMs = Infinity;
   private readonly partition: number;
   private readonly ports: ScheduleRunnerPorts;
   private cancelTimer = (): void => undefined;
@@ -108,6 +117,7 @@ class PartitionSchedules {
     const shares = await own.query(query);
     const active = shares.filter((share) => !share.isPaused && !share.isAgentSuspended);
     const nextMs = minOf(await Promise.all(active.map((share) => this.advance(share))));
+    this.nextMs = nextMs;
     if (nextMs === Infinity) return Infinity;
     return Math.min(Math.max(nextMs - clock.wallMs(), 0), SLEEP_MS_MAX);
   }
