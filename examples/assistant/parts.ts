@@ -1,20 +1,12 @@
 /** Starts the node of the example, deploys its agents and gives them the documentation. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { parse, stringify } from "yaml";
 import { type CaxtonClient, connect } from "../../sdk/client-ts/index.ts";
-import { typeScriptIn } from "../wordcount/api.ts";
 import { type NodePlace, NodeProcess } from "../wordcount/node-process.ts";
+import { deployFolder, type Model, modelPlace, modelSpec } from "./agents.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 const ASK_MS = 86_400_000;
-
-export interface Model {
-  /** Base URL of a server that speaks the protocol of OpenAI. */
-  readonly url: string;
-  readonly name: string;
-  readonly key: string;
-}
 
 /** The node with its agents. After a crash, `restart` continues where the node was. */
 export class Assistant {
@@ -38,15 +30,10 @@ export class Assistant {
 
   /** Starts a node with its data in `folder`. The conversations of an earlier run are still there. */
   static async start(folder: string, model: Model, port = 0): Promise<Assistant> {
-    const { hostname } = new URL(model.url);
-    const isHere = hostname === "127.0.0.1" || hostname === "localhost";
+    const { settings, env } = modelPlace(model);
     const place = {
-      ...{ folder, grpcPort: 0, storage: "embedded" as const },
-      settings: {
-        "api.rest.port": port,
-        ...(isHere && { "egress.allowedAddresses": "127.0.0.1" }),
-      },
-      env: { CAXTON_SECRET_MODEL: model.key },
+      ...{ folder, grpcPort: 0, storage: "embedded" as const, env },
+      settings: { "api.rest.port": port, ...settings },
     };
     const node = new NodeProcess(place);
     const assistant = new Assistant(place, node, await node.ready, await node.rest);
@@ -70,43 +57,12 @@ function portOf(address: string): number {
 
 async function deployAgents(caxton: CaxtonClient, model: Model): Promise<void> {
   // It gets all pages again below.
-  await deploy(caxton, "library", { resetMemory: true });
-  const spec = {
-    config: { url: model.url, model: model.name },
-    egress: [
-      {
-        host: new URL(model.url).origin,
-        methods: ["POST"],
-        headers: { authorization: "Bearer {{secrets.model}}" },
-        // After a crash, the question is asked again. That costs a little and harms nobody.
-        idempotent: true,
-      },
-    ],
-  };
-  await deploy(caxton, "assistant", { spec });
+  await deployFolder(caxton, join(import.meta.dirname, "library"), { resetMemory: true });
+  await deployFolder(caxton, join(import.meta.dirname, "assistant"), { spec: modelSpec(model) });
   for (const page of pages()) {
     const text = readFileSync(join(ROOT, page), "utf8");
     await caxton.send("default/library/docs", { page, text });
   }
-}
-
-async function deploy(
-  caxton: CaxtonClient,
-  name: string,
-  { spec = {}, resetMemory = false }: { spec?: object; resetMemory?: boolean },
-): Promise<void> {
-  const folder = join(import.meta.dirname, name);
-  const { metadata, spec: own } = parse(
-    readFileSync(join(folder, "agent.yaml"), "utf8"),
-  ) as Manifest;
-  const manifest = { apiVersion: "caxton/v1", kind: "Agent", metadata, spec: { ...own, ...spec } };
-  const source = typeScriptIn(folder);
-  await caxton.deploy({ manifest: stringify(manifest), source, resetMemory });
-}
-
-interface Manifest {
-  readonly metadata: object;
-  readonly spec?: object;
 }
 
 /** Pages for people who work on Caxton itself. */

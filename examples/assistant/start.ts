@@ -2,8 +2,9 @@
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { bold, caxtonPath, optionsOr, printHelp, say } from "../wordcount/program.ts";
+import { chooseModel, MODEL_HELP } from "./agents.ts";
 import { startModel } from "./model.ts";
-import { Assistant, type Model } from "./parts.ts";
+import { Assistant } from "./parts.ts";
 
 const HELP = `Usage: npm run assistant -- [--port N]
 
@@ -15,10 +16,7 @@ Options:
   --help    show this help
 
 Variables:
-  OPENAI_API_KEY   key of the model. Without it, a small program stands in for the model.
-  OPENAI_BASE_URL  another server that speaks the protocol of OpenAI
-  OPENAI_MODEL     name of the model (default: gpt-5-mini)
-`;
+${MODEL_HELP}`;
 
 const WORD_MS = 25;
 const FOLDER = join(import.meta.dirname, "../../.caxton/assistant");
@@ -30,17 +28,9 @@ const port = optionsOr(HELP, () => {
   return Number(values.port);
 });
 
-async function chooseModel(): Promise<Model> {
-  const { OPENAI_API_KEY: key = "none", OPENAI_BASE_URL: url } = process.env;
-  const name = process.env["OPENAI_MODEL"] ?? "gpt-5-mini";
-  if (url !== undefined) return { url, name, key };
-  if (key !== "none") return { url: "https://api.openai.com/v1", name, key };
-  say("There is no OPENAI_API_KEY, so a small program stands in for the model.\n");
-  return { url: await startModel(undefined, WORD_MS), name: "stand-in", key };
-}
-
 async function main(): Promise<never> {
-  const assistant = await Assistant.start(FOLDER, await chooseModel(), port);
+  const model = await chooseModel(() => startModel(undefined, WORD_MS));
+  const assistant = await Assistant.start(FOLDER, model, port);
   say(`
 The assistant runs. Open ${bold(assistant.page)}
 

@@ -23,4 +23,9 @@ test("waits for approvals through a crash, and undoes a rejected order", async (
   assert.equal(await ask("3", "reject"), "cancelled: reserve, release");
   await assert.rejects(ask("3", "approve"), { code: "AGENT_REFUSED" });
   await assert.rejects(ask("4", "a desk, please"), { code: "AGENT_REFUSED" });
+
+  // Nobody decides for three days.
+  await ask("5", { item: "sofa", price: 1200 });
+  await node.advance(3 * 24 * 60 * 60 * 1000);
+  assert.equal(await ask("5", "status"), "cancelled: reserve, release");
 });

@@ -63,12 +63,16 @@ func (s *taskStream) read(parent context.Context, c *call, silence time.Duration
 	go s.write(ctx, stream)
 	timer := time.AfterFunc(silence, cancel)
 	defer timer.Stop()
-	for {
+	for heard := time.Now(); ; heard = time.Now() {
 		response := &caxtonv1.ServeTasksResponse{}
 		if err := stream.RecvMsg(response); errors.Is(err, io.EOF) || ctx.Err() != nil {
 			return lost()
 		} else if err != nil {
 			return err
+		}
+		// After a pause of this process, the buffered tasks may have lost their leases.
+		if time.Since(heard) > silence {
+			return lost()
 		}
 		timer.Reset(silence)
 		select {

@@ -202,7 +202,10 @@ export class QueueServer implements TaskServer {
   }
 
   #received({ terms, tasks, renewed, stop, accepted, refused }: ServeTasksResponse): void {
-    const nowMs = (this.#heardMs = performance.now());
+    const nowMs = performance.now();
+    // After a pause of this process, the buffered tasks may have lost their leases.
+    if (this.#endIfSilent(nowMs)) return;
+    this.#heardMs = nowMs;
     if (terms !== undefined) {
       this.#terms = terms;
       this.#heartbeatAtMs = nowMs + terms.heartbeatMs;
@@ -293,7 +296,13 @@ export class QueueServer implements TaskServer {
     for (const attempt of this.#attempts.values())
       if (nowMs - attempt.renewedMs > leaseMs)
         attempt.abort("The task's lease could not be renewed.");
-    if (nowMs - this.#heardMs > leaseMs / 2) this.#giveUp();
+    this.#endIfSilent(nowMs);
+  }
+
+  #endIfSilent(nowMs: number): boolean {
+    const isSilent = nowMs - this.#heardMs > this.#leaseMs / 2;
+    if (isSilent) this.#giveUp();
+    return isSilent;
   }
 
   #closeIfDone(): void {

@@ -128,6 +128,28 @@ describe("with a single server", { timeout: BEHAVIOUR_MS_MAX }, () => {
     expect(await ended).toEqual(["", [language.name === "java" ? 130 : 0, null]]);
   });
 
+  test("no library starts a task that has lost its lease while the program was frozen", async () => {
+    const checks = LANGUAGES.map(async (language) => {
+      const [driver, queue] = [drivers.get(language)!, `${language.name}-frozen`];
+      const client = await driver.connect({ endpoints: [server.endpoint] });
+      const program = await serving(client, queue, { leaseMs: 3000 });
+      await program.release();
+      process.kill(driver.pid, "SIGSTOP");
+      const order = { queue, inputs: ["hold"], attemptsMax: 1, timeoutMs: 6000 };
+      await agent.run({ ...order, idempotencyKey: "old" });
+      process.kill(driver.pid, "SIGCONT");
+      expect(
+        await agent.run({ queue, inputs: ["hold"], idempotencyKey: "new" }, `${queue}-2`),
+      ).toMatchObject(HELD);
+      expect(
+        program.attempts().map(({ key }) => key),
+        queue,
+      ).toEqual(["new"]);
+      await program.stop();
+    });
+    await Promise.all(checks);
+  });
+
   test("each library repeats no task and loses no result across a restart", async () => {
     const begun = LANGUAGES.map(async (language) => {
       const client = await drivers.get(language)!.connect({ endpoints: [server.endpoint] });

@@ -216,7 +216,9 @@ test("a damaged checkpoint costs nothing, and a damaged frame only the times aft
 test("an epoch frame belongs to a cut from the time at which it was sealed", async () => {
   const run = (await runOf(SEEDS[0]!))!;
   const headers = run.logs[0]!.map((frame) => readFrameHeader(frame));
-  const [middle, last] = [headers[headers.length >> 1]!, headers.at(-1)!];
+  const last = headers.at(-1)!;
+  // A search reads the frames of at least 10 s after the wanted time.
+  const middle = headers.find(({ wallMs }) => wallMs > last.wallMs - 9000)!;
   const next = { frameNo: last.frameNo + 1, epoch: last.epoch + 1, previousCrc: last.payloadCrc };
   const isInCut = async (own: Partial<FrameHeader>, toMs: number): Promise<boolean> => {
     const header = { ...last, ...next, flags: FRAME_FLAG_EPOCH, ...own };

@@ -1,4 +1,5 @@
 /** Runs the tasks of a TypeScript agent on one node. */
+import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { connect } from "../../sdk/client-ts/index.ts";
 import { LastingEffectKind, WaitKind } from "../../src/gen/caxton/v1/actor.ts";
@@ -65,8 +66,8 @@ describe("a lease", () => {
   });
 
   test("is renewed by the library for as long as the handler runs", async () => {
-    const { attempts } = agent.serve("long", aborted, { leaseMs: 1000 });
-    const outcome = await agent.run({ queue: "long", attemptTimeoutMs: 2500, attemptsMax: 1 });
+    const { attempts } = agent.serve("long", aborted, { leaseMs: 2000 });
+    const outcome = await agent.run({ queue: "long", attemptTimeoutMs: 3500, attemptsMax: 1 });
     expect(outcome.error).toContain("longer than its timeout");
     expect(attempts).toHaveLength(1);
   });
@@ -138,6 +139,20 @@ describe("a running task is not repeated", () => {
     proxy.cut();
     await server.stop();
     expect([attempts.length, warnings]).toEqual([1, []]);
+  });
+
+  test("if its node was frozen for longer than the lease", async () => {
+    const gate = Promise.withResolvers<string>();
+    const { attempts } = agent.serve("frozen", () => gate.promise, { leaseMs: 3000 }, ownClient());
+    await agent.send({ queue: "frozen", attemptsMax: 1 });
+    await until(() => attempts.length === 1);
+    process.kill(node.server.pid, "SIGSTOP");
+    await aborted(attempts[0]!);
+    // The node's side of the lease has a margin.
+    await delay(1000);
+    gate.resolve("done");
+    process.kill(node.server.pid, "SIGCONT");
+    expect(await agent.outcomes("frozen")).toMatchObject([{ result: "done" }]);
   });
 
   test.for(["SIGKILL", "SIGTERM"] as const)(

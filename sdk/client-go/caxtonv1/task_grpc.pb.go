@@ -53,8 +53,9 @@ type TaskServiceClient interface {
 	//  3. aborts a handler at `stop`, and when `lease_ms` have passed since its task or its newest `renewed` arrived. If the
 	//     handler then fails, the report is INTERRUPTED.
 	//  4. opens another stream, to any node, when the stream ends or has brought no response for half of `lease_ms`. It
-	//     ignores the old stream from then on, and writes the unanswered final reports again. It gives up only if the error
-	//     is neither retryable nor one of the connection, and a new token does not help.
+	//     ignores the old stream from then on, also what has arrived while the program was paused, and writes the unanswered
+	//     final reports again. It gives up only if the error is neither retryable nor one of the connection, and a new token
+	//     does not help.
 	//  5. stops by setting `draining`. When all final reports are answered, it sends `done` and closes its side, and starts no
 	//     further task.
 	ServeTasks(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ServeTasksRequest, ServeTasksResponse], error)
@@ -134,8 +135,9 @@ type TaskServiceServer interface {
 	//  3. aborts a handler at `stop`, and when `lease_ms` have passed since its task or its newest `renewed` arrived. If the
 	//     handler then fails, the report is INTERRUPTED.
 	//  4. opens another stream, to any node, when the stream ends or has brought no response for half of `lease_ms`. It
-	//     ignores the old stream from then on, and writes the unanswered final reports again. It gives up only if the error
-	//     is neither retryable nor one of the connection, and a new token does not help.
+	//     ignores the old stream from then on, also what has arrived while the program was paused, and writes the unanswered
+	//     final reports again. It gives up only if the error is neither retryable nor one of the connection, and a new token
+	//     does not help.
 	//  5. stops by setting `draining`. When all final reports are answered, it sends `done` and closes its side, and starts no
 	//     further task.
 	ServeTasks(grpc.BidiStreamingServer[ServeTasksRequest, ServeTasksResponse]) error

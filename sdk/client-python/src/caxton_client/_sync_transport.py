@@ -2,7 +2,7 @@
 
 import threading
 from collections.abc import Awaitable, Callable, Coroutine
-from concurrent.futures import Future
+from concurrent.futures import Future, wait
 from contextlib import suppress
 from queue import SimpleQueue
 from typing import Any, TypeVar
@@ -16,6 +16,7 @@ from ._transport import Duplex, Metadata, RawStream, Scope, Signal
 T = TypeVar("T")
 
 # Seconds that `close` waits for a thread whose work is cancelled.
+SIGNAL_CHECK = 0.1
 THREAD_END_MAX = 1.0
 
 
@@ -78,6 +79,9 @@ class SyncTransport:
                 outcome.set_exception(error)
 
         async def result() -> T:
+            # Python runs a signal's handler only in the main thread, and does not wake it if another thread got the signal.
+            while not wait([outcome], SIGNAL_CHECK).done:
+                pass
             return outcome.result()
 
         thread = threading.Thread(target=settle, name="caxton-client", daemon=True)

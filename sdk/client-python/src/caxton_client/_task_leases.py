@@ -135,6 +135,9 @@ class Leases:
         for attempt in self.attempts.values():
             if now - attempt.renewed > self._lease:
                 attempt.abort()
+        return self.is_silent(now)
+
+    def is_silent(self, now: float) -> bool:
         return now - self._heard > self._lease / 2
 
     def _heartbeat(self) -> ServeTasksRequest:

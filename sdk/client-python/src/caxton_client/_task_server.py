@@ -115,6 +115,9 @@ class QueueServer:
             # The watchdog cancels the scope if the node is silent.
             with suppress(ClosedError):
                 while (payload := await stream.read()) is not None:
+                    # After a pause of this process, the buffered tasks may have lost their leases.
+                    if self._leases.is_silent(time.monotonic()):
+                        break
                     self._received(ServeTasksResponse.FromString(payload))
         except grpc.RpcError as error:
             cause = error

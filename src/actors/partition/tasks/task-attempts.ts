@@ -4,6 +4,7 @@
  * Owns their leases. Renewals are not logged, so each lease begins again when the partition is opened.
  * 1. Only a report with the lease of the running attempt counts, and only the first final one.
  * 2. Progress and final reports are answered when they are durable.
+ * 3. Time in which the node stands still does not count against a lease.
  */
 import type { AttemptEnd, TaskContent } from "../../contract/queues.ts";
 import { asBuffer } from "../../../base/bytes.ts";
@@ -22,6 +23,8 @@ import { recordAttempt } from "./task-spans.ts";
 const INHERITED_LEASE_MS_MIN = 30_000;
 /** Least time between two passes over the running attempts. */
 const SWEEP_MS = 100;
+/** Longest time between two such passes. One that is later by as much shows that the node has stood still. */
+const WATCH_MS = 250;
 /** Space for an entry with a shortened error, in which JSON may escape each character. */
 const ENTRY_BYTES = 3 * SMALL_ENTRY_BYTES;
 
@@ -50,14 +53,18 @@ export class TaskAttempts {
 
   #setLease(queued: QueuedTask, untilMs: number): void {
     queued.leaseUntilMs = untilMs;
-    this.nextTickMs = Math.min(this.nextTickMs, untilMs, timeoutAtMs(queued));
+    const watchMs = this.#host.clock.servedMs() + WATCH_MS;
+    this.nextTickMs = Math.min(this.nextTickMs, untilMs, timeoutAtMs(queued), watchMs);
   }
 
   tick(nowMs: number): void {
     if (this.nextTickMs > nowMs) return;
+    const lateMs = nowMs - this.nextTickMs;
     let nextMs = Infinity;
     for (const { running } of this.#tasks.queues.values()) {
       for (const queued of running) {
+        if (lateMs > WATCH_MS) extendLease(queued, lateMs, nowMs);
+        nextMs = Math.min(nextMs, nowMs + WATCH_MS);
         const dueMs = Math.min(queued.leaseUntilMs, timeoutAtMs(queued));
         if (dueMs > nowMs || queued.isEnding) nextMs = Math.min(nextMs, dueMs);
         else this.#cutOff(queued, nowMs);
@@ -196,6 +203,12 @@ export class TaskAttempts {
         this.#end(queued, { kind: "released" });
     }
   }
+}
+
+/** A lease that was renewed since the standstill gains nothing. */
+function extendLease(queued: QueuedTask, byMs: number, nowMs: number): void {
+  const wholeMs = Math.max(queued.leaseUntilMs, nowMs + queued.task.attempt!.leaseMs);
+  queued.leaseUntilMs = Math.min(queued.leaseUntilMs + byMs, wholeMs);
 }
 
 function changesTask({ end, progress }: LeaseReport): boolean {

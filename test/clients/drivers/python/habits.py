@@ -4,8 +4,10 @@ import asyncio
 import gc
 import os
 import pickle
+import signal
 import subprocess
 import sys
+import threading
 import time
 import unittest
 import uuid
@@ -34,6 +36,13 @@ class Threads(unittest.TestCase):
         copy = pickle.loads(pickle.dumps(caught.exception))
         self.assertIsInstance(copy, NotFoundError)
         self.assertRegex(str(copy), r"(?s)^AGENT_NOT_FOUND: .*caxton agent list")
+
+    def test_ctrl_c_stops_a_server_also_if_another_thread_gets_the_signal(self):
+        server = self.caxton.serve(f"default/q{uuid.uuid4().hex}", lambda task: "")
+        server.ready()
+        # The main thread must be waiting by then. If it is not, the signal fails the test.
+        threading.Timer(1, lambda: signal.pthread_kill(threading.get_ident(), signal.SIGINT)).start()
+        self.assertIsNone(server.wait())
 
     def test_arguments_that_cannot_be_sent_are_refused(self):
         to = new_actor()

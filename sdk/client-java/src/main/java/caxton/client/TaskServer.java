@@ -276,13 +276,19 @@ public final class TaskServer implements AutoCloseable {
     }
 
     void check() {
-      long nowNs = System.nanoTime();
-      if (nowNs - heardNs > lease.toNanos() / 2) {
-        attempt.cancel("The node does not answer.", null);
-        onClose(Status.UNAVAILABLE, new Metadata());
-      } else if (terms != null && nowNs - heartbeatNs >= terms.getHeartbeatMs() * 1_000_000L) {
+      long quietNs = System.nanoTime() - heartbeatNs;
+      if (!endIfSilent() && terms != null && quietNs >= terms.getHeartbeatMs() * 1_000_000L) {
         heartbeat();
       }
+    }
+
+    private boolean endIfSilent() {
+      boolean isSilent = System.nanoTime() - heardNs > lease.toNanos() / 2;
+      if (isSilent) {
+        attempt.cancel("The node does not answer.", null);
+        onClose(Status.UNAVAILABLE, new Metadata());
+      }
+      return isSilent;
     }
 
     @Override
@@ -297,7 +303,8 @@ public final class TaskServer implements AutoCloseable {
     @Override
     public void onMessage(ServeTasksResponse response) {
       synchronized (leases) {
-        if (stream != this) {
+        // After a pause of this process, the buffered tasks may have lost their leases.
+        if (stream != this || endIfSilent()) {
           return;
         }
         heardNs = System.nanoTime();
