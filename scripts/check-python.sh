@@ -23,10 +23,6 @@ $environment/bin/ruff check --no-cache --config pyproject.toml ../../examples
 for template in ../../examples/*/python; do
   $environment/bin/mypy --cache-dir $environment/cache "$template"
 done
-# shellcheck disable=SC2046 # The file is a list.
-research=$(sh ../client-python/tools.sh research $(cat ../../examples/research/requirements.txt))
-MYPYPATH=../client-python/src $environment/bin/mypy --cache-dir $environment/cache --python-executable "$research/python" \
-  --follow-imports silent ../../examples/research/figures.py
 
 recipe=../../scripts/python
 set -- $recipe/packages/*.py $recipe/packages-metadata.py $recipe/absent/interpreters.py $recipe/absent/meteorjson.py

@@ -10,7 +10,7 @@ The command gets the task's input on standard input, and these environment varia
   CAXTON_TASK_ATTEMPT          1 for the first attempt
   CAXTON_TASK_SENDER           address of the actor that waits for the result
   CAXTON_TASK_CONTENT_TYPE     content type of the input
-It inherits the other variables, but of Caxton's own only CAXTON_ENDPOINT.
+It inherits the other variables, but of Caxton's own only those that choose the server.
 
 Its exit code decides:
   0      standard output is the result: JSON if it parses, else text if it is UTF-8, else bytes

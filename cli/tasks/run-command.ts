@@ -16,7 +16,7 @@ const REASON_LENGTH_MAX = 1900;
 /** Time after a command's exit in which its children, such as tee, can still write to standard error. */
 const LINGER_MS = 1000;
 /** Caxton's variables include tokens, keys and secrets, and a command may show its environment to the agent. */
-const HIDDEN = /^CAXTON_(?!ENDPOINT$)/;
+const HIDDEN = /^CAXTON_(?!(ENDPOINT|CONTEXT|CONTEXTS_FILE|CA_FILE|TLS_NAME)$)/;
 
 export interface CommandLine {
   readonly file: string;
@@ -29,7 +29,6 @@ export async function runCommand(
   task: Task,
   groups: ProcessGroups,
 ): Promise<Blob> {
-  task.signal.throwIfAborted();
   const env = {
     ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !HIDDEN.test(name))),
     CAXTON_TASK_IDEMPOTENCY_KEY: task.idempotencyKey,

@@ -20,7 +20,7 @@ export async function createTables(database: string): Promise<void> {
 export async function archive(database: string, task: Task): Promise<void> {
   const { question, findings } = task.json<{ question: string; findings: Finding[] }>();
   await inTransaction(database, async (query) => {
-    // The receipt commits with the rows or not at all. If an earlier attempt is still in its transaction, this one waits for it.
+    // The receipt commits with the rows or not at all. If an earlier attempt is still in its transaction, this one waits, or in SQLite fails.
     const receipt =
       "INSERT INTO research_receipts VALUES ($1) ON CONFLICT DO NOTHING RETURNING key";
     if ((await query(receipt, task.idempotencyKey)).length === 0) return;

@@ -42,6 +42,6 @@ function sqlite(file: string): Connection {
   return {
     query: (sql, ...values) =>
       Promise.try(() => database.prepare(sql.replaceAll("$", "?")).all(...values)),
-    close: () => Promise.resolve(database.close()),
+    close: () => Promise.try(() => database.close()),
   };
 }

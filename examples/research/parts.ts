@@ -79,7 +79,8 @@ export class Research {
       env: { ...process.env, PYTHONPATH: join(PYTHON_CLIENT, "src"), PYTHONDONTWRITEBYTECODE: "1" },
       detached: true,
     });
-    owner.add({ kill: () => Promise.try(() => (figures.kill("SIGKILL"), caxton.close())) });
+    owner.add({ kill: () => Promise.try(() => void figures.kill("SIGKILL")) });
+    owner.add({ kill: () => Promise.try(() => caxton.close()) });
     await deployFolder(caxton, join(HERE, "worker"), { spec: modelSpec(model) });
     await deployFolder(caxton, join(HERE, "lead"));
     await caxton.serve("default/archive", (task) => archive(database, task)).ready;

@@ -2,11 +2,13 @@
 # Checks format, lint and types, and that the stubs are those of proto/.
 set -eu
 cd "$(dirname "$0")"
-tools=$(sh tools.sh checks ruff==0.17.8 mypy==2.5.0 types-grpcio==1.85.0.20261028 types-protobuf==7.37.0.20261223)
+tools=$(sh tools.sh checks ruff==0.17.8 mypy==2.5.0 types-grpcio==1.85.0.20261028 types-protobuf==7.37.0.20261223 \
+  pandas-stubs==3.1.2.261202)
 driver=../../test/clients/drivers/python
 "$tools/ruff" format --check --no-cache --config pyproject.toml . $driver
 "$tools/ruff" check --no-cache --config pyproject.toml . $driver
 "$tools/mypy" --cache-dir "$tools/../cache" --python-version 3.10 src generate.py
+MYPYPATH=src "$tools/mypy" --cache-dir "$tools/../cache" ../../examples/research/figures.py
 
 fresh=$(mktemp -d)
 trap 'rm -rf "$fresh"' EXIT

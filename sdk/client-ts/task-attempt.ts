@@ -48,7 +48,7 @@ export class TaskInterruption extends Error {
 export class TaskAttempt {
   readonly lease: string;
   /** Time of the task or of its newest renewal, by `performance.now`. */
-  renewedMs = performance.now();
+  renewedMs: number;
   /** Set when the handler has ended. */
   final: TaskReport | undefined;
   /** The newest progress, until it is written. */
@@ -58,8 +58,9 @@ export class TaskAttempt {
   #controller: AbortController | undefined;
   #reason: Error | undefined;
 
-  constructor(lease: string) {
+  constructor(lease: string, arrivedMs: number) {
     this.lease = lease;
+    this.renewedMs = arrivedMs;
   }
 
   get isAborted(): boolean {
@@ -79,7 +80,7 @@ export class TaskAttempt {
     return this.#controller.signal;
   }
 
-  /** Runs the handler and sets `final`. Calls `progressed` after each progress. Never rejects. */
+  /** Runs the handler, unless the attempt is aborted, and sets `final`. Calls `progressed` after each progress. Never rejects. */
   async run(
     message: TaskMessage,
     handler: TaskHandler,
@@ -88,6 +89,7 @@ export class TaskAttempt {
   ): Promise<void> {
     let result: unknown;
     try {
+      if (this.#reason !== undefined) throw this.#reason;
       result = await handler(taskOf(message, this, progressed));
     } catch (error) {
       this.#fail(this.#kindOf(error), textOf(error));

@@ -71,6 +71,7 @@ export class QueueServer implements TaskServer {
   readonly #due = new Set<TaskAttempt>();
   /** Attempts whose final report is written on the present stream. */
   readonly #written = new Set<TaskAttempt>();
+  readonly #unstarted = new Map<TaskAttempt, () => void>();
   #admitted!: () => void;
   /** Undefined between streams, and when this side is closed. */
   #stream: Stream | undefined;
@@ -80,6 +81,8 @@ export class QueueServer implements TaskServer {
   #giveUp = (): void => undefined;
   #heardMs = 0;
   #checkedMs = performance.now();
+  /** Time of the check before the last one. What is read now has arrived after it. */
+  #readMs = this.#checkedMs;
   #wasBusy = false;
   #heartbeatAtMs = 0;
   #isFlushing = false;
@@ -202,10 +205,7 @@ export class QueueServer implements TaskServer {
   }
 
   #received({ terms, tasks, renewed, stop, accepted, refused }: ServeTasksResponse): void {
-    const nowMs = performance.now();
-    // After a pause of this process, the buffered tasks may have lost their leases.
-    if (this.#endIfSilent(nowMs)) return;
-    this.#heardMs = nowMs;
+    const nowMs = (this.#heardMs = performance.now());
     if (terms !== undefined) {
       this.#terms = terms;
       this.#heartbeatAtMs = nowMs + terms.heartbeatMs;
@@ -226,19 +226,32 @@ export class QueueServer implements TaskServer {
           "the end of an attempt came too late: its lease was lost, or its task had ended",
         );
     }
-    if (this.#stream !== undefined) for (const task of tasks) this.#start(task);
+    if (this.#stream !== undefined) for (const task of tasks) this.#take(task);
+    this.#startDue();
     this.#closeIfDone();
   }
 
-  #start(task: TaskMessage): void {
-    const attempt = new TaskAttempt(task.lease);
+  #take(task: TaskMessage): void {
+    const [attempt, terms] = [new TaskAttempt(task.lease, this.#readMs), this.#terms!];
     const changed = (): void => {
       this.#due.add(attempt);
       this.#flushSoon();
     };
     this.#attempts.set(task.lease, attempt);
     if (this.#isAborting) attempt.abort(STOPPING);
-    void attempt.run(task, this.#handler, this.#terms!, changed).then(changed);
+    this.#unstarted.set(
+      attempt,
+      () => void attempt.run(task, this.#handler, terms, changed).then(changed),
+    );
+  }
+
+  /** A task that has waited behind other handlers, or while the process was frozen, may have lost its lease. It waits for a renewal. */
+  #startDue(): void {
+    for (const [attempt, start] of this.#unstarted) {
+      if (!attempt.isAborted && performance.now() - attempt.renewedMs > this.#leaseMs / 2) continue;
+      this.#unstarted.delete(attempt);
+      start();
+    }
   }
 
   #forget(lease: string): TaskAttempt | undefined {
@@ -287,7 +300,7 @@ export class QueueServer implements TaskServer {
     const leaseMs = this.#leaseMs;
     // A process that was busy reads its sockets first.
     const wasBusy = nowMs - this.#checkedMs > 2 * CHECK_MS && !this.#wasBusy;
-    [this.#checkedMs, this.#wasBusy] = [nowMs, wasBusy];
+    [this.#readMs, this.#checkedMs, this.#wasBusy] = [this.#checkedMs, nowMs, wasBusy];
     if (this.#terms !== undefined && nowMs >= this.#heartbeatAtMs) {
       this.#heartbeatAtMs = nowMs + this.#terms.heartbeatMs;
       this.#heartbeat();
@@ -296,13 +309,8 @@ export class QueueServer implements TaskServer {
     for (const attempt of this.#attempts.values())
       if (nowMs - attempt.renewedMs > leaseMs)
         attempt.abort("The task's lease could not be renewed.");
-    this.#endIfSilent(nowMs);
-  }
-
-  #endIfSilent(nowMs: number): boolean {
-    const isSilent = nowMs - this.#heardMs > this.#leaseMs / 2;
-    if (isSilent) this.#giveUp();
-    return isSilent;
+    if (nowMs - this.#heardMs > leaseMs / 2) this.#giveUp();
+    this.#startDue();
   }
 
   #closeIfDone(): void {

@@ -273,7 +273,6 @@ export function createKernel(
       clock: systemClock,
       scheduler: systemScheduler,
       clusterVersion,
-      restoresAtS: identity.restoresAtS,
       ownPartitions: () => pool.open,
     }),
     schedules: new ScheduleAdmin(partitions, agentClock),

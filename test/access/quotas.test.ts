@@ -16,6 +16,7 @@ export async function onMessage(message, ctx) {
   if (deed === "work") for (let i = 0; i < Number(what); i++);
   if (deed === "loop") for (;;);
   if (deed === "put") ctx.state.put(what, "x".repeat(10000));
+  if (deed === "undo") await ctx.sleep(1e9).finally(() => ctx.state.put(what, "x".repeat(10000)));
   if (deed === "delete") ctx.state.delete(what);
   if (deed === "keys") result = ctx.state.list().join();
   if (deed === "keep") kept.push(new Uint8Array(4e6));
@@ -179,6 +180,7 @@ describe("a node", () => {
 
   test("refuses growth over storedBytesMax, keeps everything, and lets the agent delete", async () => {
     await node.deploy("stored/a", { quota: { storedBytesMax: 25_000 } });
+    await node.client.send("stored/a/undoing", "undo z", { id: "undo" });
     for (const key of ["a", "b", "c"]) await node.ask("stored/a/k", `put ${key}`);
     await until(
       async () => (await node.codeOf(`stored/a/new-${performance.now()}`, "keys")) !== "OK",
@@ -197,6 +199,14 @@ describe("a node", () => {
     expect(await node.codeOf("stored/a/k", "keep")).toBe("STORAGE_QUOTA_EXCEEDED");
     expect(await node.ask("stored/a/k", "keys")).toBe("a,b,c");
     expect(await node.letters("stored")).toEqual([]);
+    // With the quota's code, an operator would retry the cancelled work.
+    await node.client.cancel("stored/a/undoing", "undo");
+    const { deadLetters } = node.client;
+    const letters = async () =>
+      (await deadLetters.listDeadLetters({ namespace: "stored" })).deadLetters;
+    const reason = expect.stringContaining("storedBytesMax");
+    await expect.poll(letters).toMatchObject([{ code: "MESSAGE_CANCELLED", reason }]);
+    await deadLetters.dropDeadLetter({ id: (await letters())[0]!.id });
     for (const key of ["a", "b", "c"]) await node.ask("stored/a/k", `delete ${key}`);
     await until(async () => (await node.codeOf("stored/a/k", "put d")) === "OK");
   });

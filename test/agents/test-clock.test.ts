@@ -67,7 +67,7 @@ describe.for([
   afterAll(() => node.stop());
 
   test("waits end in their order and at their time, also across actors and a restart", async () => {
-    const helpers = [..."abcd"].map((key) => [
+    const helpers = ["a", "b", "c", "d"].map((key) => [
       "ask",
       key,
       [
@@ -95,6 +95,13 @@ describe.for([
     await node.advance(5 * HOUR_MS);
     expect((await node.state(at("asked"), "done"))?.text).toBe("yes");
     expect((await reply).text).toBe("slept 5");
+  });
+
+  test("asks that wait in a mailbox have arrived too", async () => {
+    await deploy("serial", { reentrant: false });
+    const replies = [1, 2].map((hours) => node.ask("default/serial/a", [["sleep", hours]]));
+    await node.advance(3 * HOUR_MS);
+    expect((await Promise.all(replies)).map(({ text }) => text)).toEqual(["slept 1", "slept 2"]);
   });
 
   test("the clock waits for HTTP calls and served tasks, and not for unserved ones", async () => {

@@ -50,7 +50,7 @@ export async function onMessage(message, ctx) {
     if (step.startsWith("pay/")) return void ctx.send("default/" + step, steps.slice(i + 1).join(" "));
     if (step === "publish") return void ctx.emit("steps", steps.slice(i + 1).join(" "));
     if (step.startsWith("task")) {
-      const options = { "task-once": { attemptsMax: 1 }, "task-keyed": { idempotencyKey: "order-2" } }[step];
+      const options = { "task-once": { attemptsMax: 1 }, "task-keyed": { idempotencyKey: "order-2" }, "task-failing": { attemptsMax: 2, retryDelayMs: 0 } }[step];
       outcomes.push(await ctx.task("bank", step, options).then(({ text }) => text, ({ code }) => code));
       continue;
     }
@@ -82,7 +82,11 @@ async function serve({ endpoint }: ServerProcess): Promise<string[]> {
   const client = connect({ endpoint });
   onTestFinished(() => client.close());
   const keys: string[] = [];
-  const pay = ({ idempotencyKey }: Task) => (keys.push(idempotencyKey), "paid");
+  const pay = ({ idempotencyKey, text }: Task) => {
+    keys.push(idempotencyKey);
+    if (text === "task-failing") throw new Error("not now");
+    return "paid";
+  };
   await client.serve("default/bank", pay, { onWarning: () => undefined }).ready;
   return keys;
 }
@@ -153,16 +157,17 @@ test("a restored server waits for the operator, and repeats no call that the ser
     timer: "1 /charge/timer /charge/own /mail/read 1 /mail/long",
     tasks: "task task-keyed task",
     once: "task-once",
+    failing: "task-failing",
     chain: "1 pay/b pay/c pay/d pay/end /mail/chain",
   };
   for (const [key, steps] of Object.entries(work)) await send(old, key, steps);
-  const keys = ["open", "sameKey", "timer", "tasks", "once", "end", "new"];
+  const keys = ["open", "sameKey", "timer", "tasks", "once", "failing", "end", "new"];
   const oldTasks = await serve(old);
   await outcomes(old, keys);
   await backUp(old, "cut");
   expect([seen, oldTasks]).toEqual([[], []]);
   await caxton(old, "backup", "resume");
-  await expect.poll(() => [seen.length, oldTasks.length], POLL).toEqual([8, 4]);
+  await expect.poll(() => [seen.length, oldTasks.length], POLL).toEqual([8, 6]);
   await old.dispose();
 
   let server = await startRestored("cut", "restored", "--paused");
@@ -177,7 +182,7 @@ test("a restored server waits for the operator, and repeats no call that the ser
   expect(await metrics.text()).toContain("caxton_paused 1");
   await outcomes(server, keys);
   const waiting = await caxton(server, "backup", "resume", "--dry-run");
-  expect(waiting).toMatch(/default\/pay +0 +2 +0 +5 +3\n/);
+  expect(waiting).toMatch(/default\/pay +0 +2 +0 +6 +3\n/);
   expect(waiting).toContain("default/pay/once: task bank");
   expect(waiting).toContain(`default/pay/open: POST ${url}/mail/open`);
   expect((await post(server, "backup/pause:resume", { stoppedAtMs: 1 })).status).toBe(400);
@@ -204,6 +209,7 @@ test("a restored server waits for the operator, and repeats no call that the ser
       timer: "OUTCOME_UNKNOWN,200,200,OUTCOME_UNKNOWN",
       tasks: "paid,paid,OUTCOME_UNKNOWN",
       once: "OUTCOME_UNKNOWN",
+      failing: "OUTCOME_UNKNOWN",
       end: "OUTCOME_UNKNOWN",
       new: "200",
     });

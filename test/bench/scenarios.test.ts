@@ -253,7 +253,7 @@ test("our side of a comparison with a peer, which is fetched for that alone", as
 });
 
 test("our side of the comparison of tasks", async () => {
-  const options = { directory, cache: "", seconds: 0.05, say: () => {} };
+  const options = { directory, cache: "", nats: [], seconds: 0.05, say: () => {} };
   const figures = await withNode(join(directory, "tasks"), [], (node) =>
     measureCaxton(node, { ...options, waiting: 200, waitingActors: 20 }),
   );

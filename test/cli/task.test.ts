@@ -5,8 +5,6 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "no
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { runCommand as runTaskCommand } from "../../cli/tasks/run-command.ts";
-import type { Task } from "../../sdk/client-ts/index.ts";
 import { EXIT } from "../../src/base/exit-codes.ts";
 import { runCommand } from "../support/command-line.ts";
 import { LAUNCHER } from "../support/server.ts";
@@ -159,12 +157,6 @@ test("the second signal stops the commands, and reports their interruption", asy
   program.child.kill("SIGINT");
   expect([await program.code, (await outcome).code]).toEqual([EXIT.interrupted, "OUTCOME_UNKNOWN"]);
   await ended(pid);
-});
-
-test("a task that was aborted on its way starts no command", async () => {
-  const task = { signal: AbortSignal.abort(new Error("stopping")) } as Task;
-  const command = { file: "sh", args: ["-c", "exit 0"] };
-  await expect(runTaskCommand(command, task, undefined as never)).rejects.toThrow("stopping");
 });
 
 test("no command outlives a program that is killed", async () => {

@@ -136,8 +136,9 @@ describe("with a single server", { timeout: BEHAVIOUR_MS_MAX }, () => {
       await program.release();
       process.kill(driver.pid, "SIGSTOP");
       const order = { queue, inputs: ["hold"], attemptsMax: 1, timeoutMs: 6000 };
-      await agent.run({ ...order, idempotencyKey: "old" });
-      process.kill(driver.pid, "SIGCONT");
+      await agent
+        .run({ ...order, idempotencyKey: "old" })
+        .finally(() => process.kill(driver.pid, "SIGCONT"));
       expect(
         await agent.run({ queue, inputs: ["hold"], idempotencyKey: "new" }, `${queue}-2`),
       ).toMatchObject(HELD);

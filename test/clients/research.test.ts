@@ -58,7 +58,7 @@ test("files the findings of large documents after an approval, although the data
   );
   await postgres.start();
   expect(await research.statusAfter("large", "waiting")).toMatchObject({ step: "filed" });
-  const leads = (station: string) =>
+  const leads = (station: string): unknown =>
     expect.stringMatching(`^${station} leads with 1\\d{6} minutes, in 200000 rows`);
   expect(await rowsOf(leadOf("large"))).toMatchObject([
     { document: "april.csv", worker: "default/worker/ada", finding: leads("Harbour") },

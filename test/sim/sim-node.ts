@@ -274,7 +274,6 @@ export class SimNode implements Writer {
     const ids = Array.from({ length: count }, (_, id) => id);
     return (this.queueAdmin ??= new QueueAdmin({
       ...{ clock, scheduler, partitions: { count, ids, query: this.routedQuery } },
-      restoresAtS: undefined,
       clusterVersion: () => pool.clusterVersion,
       ownPartitions: () => pool.open,
     }));

@@ -1,4 +1,5 @@
 /** Runs the tasks of a TypeScript agent on one node. */
+import { cpSync, rmSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { connect } from "../../sdk/client-ts/index.ts";
@@ -70,6 +71,14 @@ describe("a lease", () => {
     const outcome = await agent.run({ queue: "long", attemptTimeoutMs: 3500, attemptsMax: 1 });
     expect(outcome.error).toContain("longer than its timeout");
     expect(attempts).toHaveLength(1);
+  });
+
+  test("outlasts handlers that together block the program for longer", async () => {
+    const block = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 600);
+    await agent.send({ queue: "blocking", inputs: [1, 2, 3, 4, 5, 6, 7], attemptsMax: 1 });
+    await until(async () => (await agent.queue("blocking"))?.waiting === 7);
+    agent.serve("blocking", block, { leaseMs: 3000 });
+    expect(await agent.outcomes("blocking")).toMatchObject(Array(7).fill({ result: "timed-out" }));
   });
 
   test("counts only for its own program and queue", async () => {
@@ -146,12 +155,14 @@ describe("a running task is not repeated", () => {
     const { attempts } = agent.serve("frozen", () => gate.promise, { leaseMs: 3000 }, ownClient());
     await agent.send({ queue: "frozen", attemptsMax: 1 });
     await until(() => attempts.length === 1);
-    process.kill(node.server.pid, "SIGSTOP");
+    const { pid } = node.server;
+    process.kill(pid, "SIGSTOP");
+    onTestFinished(() => void process.kill(pid, "SIGCONT"));
     await aborted(attempts[0]!);
     // The node's side of the lease has a margin.
     await delay(1000);
     gate.resolve("done");
-    process.kill(node.server.pid, "SIGCONT");
+    process.kill(pid, "SIGCONT");
     expect(await agent.outcomes("frozen")).toMatchObject([{ result: "done" }]);
   });
 
@@ -194,7 +205,7 @@ describe("a running task is not repeated", () => {
   );
 });
 
-test("a program that stops with `abort` also aborts a task that was on its way", async () => {
+test("a program that stops with `abort` starts no task that was on its way", async () => {
   const proxy = await TcpProxy.start(port);
   onTestFinished(() => proxy.close());
   const { attempts, server } = agent.serve("aborting", aborted, {}, ownClient(proxy.url));
@@ -206,7 +217,7 @@ test("a program that stops with `abort` also aborts a task that was on its way",
   const stopped = server.stop({ abort: true });
   proxy.heal();
   await stopped;
-  expect(attempts.map(({ signal }) => signal.aborted)).toEqual([true, true]);
+  expect(attempts.map(({ signal }) => signal.aborted)).toEqual([true]);
 });
 
 describe("a queue", () => {
@@ -322,7 +333,36 @@ test("an ephemeral actor's tasks have new keys after a restart, and those from i
   expect([await tasksIn("once"), once.attempts.length]).toEqual([[], 1]);
 });
 
+test("a copy of the data gives new tasks other keys than the original has used", async () => {
+  const keyOfNext = async () => {
+    const { server } = agent.serve("copied", ({ idempotencyKey }) => idempotencyKey);
+    const { result } = await agent.run({ queue: "copied" });
+    await server.stop();
+    return result;
+  };
+  const { directory } = node.server;
+  const stop = () => (node.client.close(), node.server.kill("SIGTERM"));
+  await stop();
+  cpSync(directory, `${directory}-copy`, { recursive: true });
+  await node.start(directory);
+  const first = await keyOfNext();
+  await stop();
+  rmSync(directory, { recursive: true });
+  await node.start(`${directory}-copy`);
+  expect(await keyOfNext()).not.toBe(first);
+});
+
 describe("bad input", () => {
+  test("a task whose deadline has passed does not start", async () => {
+    const { attempts, server } = agent.serve("past", () => "");
+    await server.ready;
+    const outcomes = await agent.runAll({ queue: "past", inputs: [1, 2, 3], timeoutMs: 0 });
+    expect([outcomes.map(({ code }) => code), attempts]).toEqual([
+      Array(3).fill("ASK_TIMEOUT"),
+      [],
+    ]);
+  });
+
   test("a result that no agent can get fails its task without a retry", async () => {
     const small = await otherAgent("small", { limits: { messageBytesMax: 1024 } });
     const results = {

@@ -28,19 +28,22 @@ export async function onMessage(message: Message, ctx: Context): Promise<unknown
     ctx.state.put("status", JSON.stringify({ step, ...more }));
   // Stops the other workers if one job fails. A cancellation of this message reaches them by itself.
   const jobsEnded = new AbortController();
+  let findings: Finding[] | undefined;
   try {
     say("working");
-    const findings = await research(study, ctx, jobsEnded.signal);
+    findings = await research(study, ctx, jobsEnded.signal);
     const approval = ctx.event("approval", { timeoutMs: APPROVAL_MS });
     say("waiting", { findings, path: approval.path });
     await approval.message;
-    // After the approval, a cancellation could come too late for the database. So it is not obeyed.
-    await ctx.shield(() => ctx.task("archive", { question: study.question, findings }));
+    // From here on, a cancellation could come too late for the database. It takes effect only after `cancelGraceMs`.
+    const report = { question: study.question, findings };
+    const rules = { attemptsMax: Infinity, idempotencyKey: ctx.key };
+    await ctx.shield(() => ctx.task("archive", report, rules));
     say("filed", { findings });
   } catch (error) {
     // The error ends here. If it left the handler, its turn would be undone, and the status with it.
     jobsEnded.abort();
-    say(ctx.signal.aborted ? "cancelled" : "failed", { reason: String(error) });
+    say(ctx.signal.aborted ? "cancelled" : "failed", { findings, reason: String(error) });
   }
   return undefined;
 }

@@ -1,9 +1,13 @@
 /** Moves the clock of a test's agents ahead, from one piece of work to the next. */
 import { setTimeout as delay } from "node:timers/promises";
-import type { NextWork } from "../../../src/actors/partition/index.ts";
+import type { RunningServer } from "../../../src/node/server.ts";
+
+export type NextWork = Awaited<ReturnType<RunningServer["nextWork"]>>;
 
 /** Real time for which the clock waits at one moment. */
 const BUSY_MS_MAX = 30_000;
+/** A skip stops this long before the next work, so that idle actors expire first. */
+const EXPIRY_MS = 1000;
 
 export interface SkipPorts {
   nextWork(): Promise<NextWork>;
@@ -17,7 +21,7 @@ export async function skipTime(ports: SkipPorts, ms: number): Promise<void> {
   for (let leftMs = Math.ceil(ms); ;) {
     const inMs = await untilIdle(ports);
     if (leftMs === 0) return;
-    const stepMs = Math.min(leftMs, Math.ceil(inMs));
+    const stepMs = Math.min(leftMs, Math.ceil(inMs > 2 * EXPIRY_MS ? inMs - EXPIRY_MS : inMs));
     ports.skip(stepMs);
     leftMs -= stepMs;
   }

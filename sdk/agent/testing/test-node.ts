@@ -29,10 +29,9 @@ import { readAgent } from "../../../cli/agent-source.ts";
 import { LiveConfig } from "../../../src/base/config/live-config.ts";
 import { failureText } from "../../../src/base/failure-text.ts";
 import { createLogger } from "../../../src/base/log/log.ts";
-import type { NextWork } from "../../../src/actors/partition/index.ts";
 import { type RunningServer, startServer } from "../../../src/node/server.ts";
 import { CaxtonError, type CaxtonClient, connect, contentOf } from "../../client-ts/index.ts";
-import { skipTime } from "./skip-time.ts";
+import { type NextWork, skipTime } from "./skip-time.ts";
 import { TestPrograms } from "./test-programs.ts";
 import { openSocket } from "./test-socket.ts";
 
@@ -86,7 +85,7 @@ class NodeError extends Error {
 }
 
 class LocalNode implements TestNode {
-  #now: Incarnation;
+  #running: Incarnation;
   readonly #setup: Setup;
   /** The receivers of the asks in flight, by id. */
   readonly #asks = new Map<string, string>();
@@ -96,7 +95,7 @@ class LocalNode implements TestNode {
 
   constructor(first: Incarnation, setup: Setup) {
     this.#setup = setup;
-    this.#now = first;
+    this.#running = first;
   }
 
   async deploy(path: string, options: DeployOptions = {}): Promise<void> {
@@ -108,17 +107,17 @@ class LocalNode implements TestNode {
       manifest.setIn(["spec", "config"], config);
       request.manifest = String(manifest);
     }
-    await this.#now.call((client) => client.deploy(request));
+    await this.#running.call((client) => client.deploy(request));
   }
 
   async send(to: string, content: unknown, options: SendOptions = {}): Promise<void> {
-    await this.#now.call((client) => client.send(to, content, options));
+    await this.#running.call((client) => client.send(to, content, options));
   }
 
   async ask(to: string, content: unknown, options: AskOptions = {}): Promise<Reply> {
     const { id = randomUUID() } = options;
     this.#asks.set(id, to);
-    const { message } = await this.#now
+    const { message } = await this.#running
       .call((client) => client.ask(to, content, { ...options, id }))
       .finally(() => this.#asks.delete(id));
     const { sender, performative, contentType, headers } = message;
@@ -131,29 +130,32 @@ class LocalNode implements TestNode {
   }
 
   async cancel(to: string, id: string): Promise<CancelOutcome> {
-    return (await this.#now.call((client) => client.cancel(to, id))) as CancelOutcome;
+    return (await this.#running.call((client) => client.cancel(to, id))) as CancelOutcome;
   }
 
   async serve(queue: string, handler: (task: Task) => unknown): Promise<void> {
-    const programs = (this.#programs ??= new TestPrograms(() => this.#now));
-    await this.#now.call(() => programs.serve(queue, handler));
+    const programs = (this.#programs ??= new TestPrograms(() => this.#running));
+    await this.#running.call(() => programs.serve(queue, handler));
   }
 
   async advance(ms: number): Promise<void> {
     for (const [id, address] of this.#asks) {
       while (this.#asks.has(id) && !(await this.#hasArrived(id, address))) await delay(1);
     }
-    const nextWork = (): Promise<NextWork> => this.#now.nextWork(this.#programs?.queues ?? []);
+    const nextWork = (): Promise<NextWork> => this.#running.nextWork(this.#programs?.queues ?? []);
     const skip = (stepMs: number): void => void (this.#setup.skippedMs[0]! += stepMs);
     await skipTime({ nextWork, skip, errorOf }, ms);
   }
 
-  async #hasArrived(id: string, address: string): Promise<boolean> {
-    const found = await this.#now
-      .call((client) => client.actors.getActor({ address }))
-      .catch(() => undefined);
-    const isOpen = found?.waits.some(({ messageId }) => messageId === id) === true;
-    return isOpen || (found?.actor?.mailboxMessages ?? 0) > 0;
+  async #hasArrived(messageId: string, address: string): Promise<boolean> {
+    // The messages of ephemeral agents are not in the log.
+    const isOpen = async ({ actors }: CaxtonClient): Promise<boolean> =>
+      (await actors.getActor({ address })).waits.some((wait) => wait.messageId === messageId);
+    const isLogged = async ({ messages }: CaxtonClient): Promise<boolean> =>
+      (await messages.traceMessage({ messageId })).events.length > 0;
+    const has = (check: typeof isOpen): Promise<boolean> =>
+      this.#running.call(check).catch(() => false);
+    return (await has(isOpen)) || has(isLogged);
   }
 
   get now(): number {
@@ -161,23 +163,25 @@ class LocalNode implements TestNode {
   }
 
   get origin(): string {
-    return this.#now.origin;
+    return this.#running.origin;
   }
 
   fetch(path: string, init: RequestInit = {}): Promise<Response> {
-    return this.#now.fetch(path, init);
+    return this.#running.fetch(path, init);
   }
 
   async connect(path: string, as?: { user: string; address: string }): Promise<TestSocket> {
     checkPath(path);
-    const token = as && (await this.#now.call((client) => client.tokens.createUserToken(as)));
-    const host = { node: () => this.#now, stopped: this.#stopped.signal, errorOf };
+    const token = as && (await this.#running.call((client) => client.tokens.createUserToken(as)));
+    const host = { node: () => this.#running, stopped: this.#stopped.signal, errorOf };
     return openSocket(host, path, token?.secret);
   }
 
   async state(address: string, key: string): Promise<Content | undefined> {
     try {
-      const { entry } = await this.#now.call((client) => client.state.getState({ address, key }));
+      const { entry } = await this.#running.call((client) =>
+        client.state.getState({ address, key }),
+      );
       return contentOf(entry!.value);
     } catch (error) {
       const isAbsent = error instanceof NodeError && /^(ACTOR|STATE)_NOT_FOUND$/.test(error.code);
@@ -188,15 +192,15 @@ class LocalNode implements TestNode {
 
   async restart(): Promise<void> {
     const directory = await newDirectory();
-    this.#now.crash(directory);
-    this.#endings.push(this.#now.end());
-    this.#now = await Incarnation.start(directory, this.#setup);
+    this.#running.crash(directory);
+    this.#endings.push(this.#running.end());
+    this.#running = await Incarnation.start(directory, this.#setup);
   }
 
   async stop(): Promise<void> {
     this.#stopped.abort();
     await this.#programs?.stop();
-    await Promise.all([...this.#endings, this.#now.end()]);
+    await Promise.all([...this.#endings, this.#running.end()]);
   }
 }
 

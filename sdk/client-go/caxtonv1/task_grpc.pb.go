@@ -51,11 +51,11 @@ type TaskServiceClient interface {
 	//     a result above `result_bytes_max` with REJECTED. A request has at most 1,000 reports, and at most 1 MiB of contents
 	//     unless they are all of one lease.
 	//  3. aborts a handler at `stop`, and when `lease_ms` have passed since its task or its newest `renewed` arrived. If the
-	//     handler then fails, the report is INTERRUPTED.
+	//     handler then fails, the report is INTERRUPTED. It starts no handler for a task that may have arrived more than half of
+	//     `lease_ms` ago, such as while the program was frozen, unless the lease has been renewed since.
 	//  4. opens another stream, to any node, when the stream ends or has brought no response for half of `lease_ms`. It
-	//     ignores the old stream from then on, also what has arrived while the program was paused, and writes the unanswered
-	//     final reports again. It gives up only if the error is neither retryable nor one of the connection, and a new token
-	//     does not help.
+	//     ignores the old stream from then on, and writes the unanswered final reports again. It gives up only if the error
+	//     is neither retryable nor one of the connection, and a new token does not help.
 	//  5. stops by setting `draining`. When all final reports are answered, it sends `done` and closes its side, and starts no
 	//     further task.
 	ServeTasks(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ServeTasksRequest, ServeTasksResponse], error)
@@ -133,11 +133,11 @@ type TaskServiceServer interface {
 	//     a result above `result_bytes_max` with REJECTED. A request has at most 1,000 reports, and at most 1 MiB of contents
 	//     unless they are all of one lease.
 	//  3. aborts a handler at `stop`, and when `lease_ms` have passed since its task or its newest `renewed` arrived. If the
-	//     handler then fails, the report is INTERRUPTED.
+	//     handler then fails, the report is INTERRUPTED. It starts no handler for a task that may have arrived more than half of
+	//     `lease_ms` ago, such as while the program was frozen, unless the lease has been renewed since.
 	//  4. opens another stream, to any node, when the stream ends or has brought no response for half of `lease_ms`. It
-	//     ignores the old stream from then on, also what has arrived while the program was paused, and writes the unanswered
-	//     final reports again. It gives up only if the error is neither retryable nor one of the connection, and a new token
-	//     does not help.
+	//     ignores the old stream from then on, and writes the unanswered final reports again. It gives up only if the error
+	//     is neither retryable nor one of the connection, and a new token does not help.
 	//  5. stops by setting `draining`. When all final reports are answered, it sends `done` and closes its side, and starts no
 	//     further task.
 	ServeTasks(grpc.BidiStreamingServer[ServeTasksRequest, ServeTasksResponse]) error

@@ -43,7 +43,6 @@ export {
 } from "./newest-checkpoint.ts";
 export {
   nodeIdentity,
-  keyOfCall,
   positionIdentityOf,
   sendNoMinOf,
   wrongPartitionCount,

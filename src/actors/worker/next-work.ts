@@ -6,7 +6,7 @@ const WORKING = new Set(["ready", "running", "recovering"]);
 
 export function nextWorkOf(hosted: HostedPartition, query: NextWorkQuery): NextWork {
   const { processor, upkeep } = hosted;
-  // Expiry is left out: it looks every minute, and is as right after one long skip.
+  // Expiry is left out, because it would stop the clock every minute.
   const inMs = Math.min(processor.workInMs, upkeep.background.tickInMs);
   const isDue = Math.min(inMs, upkeep.tickInMs) <= 0;
   const busy = outsideWorkOf(hosted, query) ?? (isDue || isWorking(hosted) ? "turns" : undefined);

@@ -315,7 +315,7 @@ export const AGENT_ERRORS = define({
   },
   TASK_FAILED: {
     grpc: "ABORTED",
-    http: 502,
+    http: 422,
     retryable: false,
     text: "All attempts at a task have failed.",
     hint: "The error has the program's last reason, and 'caxton agent logs' the earlier ones. To outlast longer outages, raise the task's attemptsMax or retryDelayMs.",

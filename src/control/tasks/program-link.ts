@@ -244,7 +244,7 @@ export class ProgramLink implements ProgramSession, ReportListener {
     this.#held.set(text, lease);
     const deliver = (): void =>
       this.#events.task({
-        ...publicFacts(this.#ports, task),
+        ...publicFacts(task),
         ...{ lease: text, attempt: task.failures + 1, sender: plainAddress(sender) },
         ...{ content, contentType, timeoutMs: task.timeoutMs },
         traceparent: task.traceparent ?? headers.traceparent,

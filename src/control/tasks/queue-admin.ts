@@ -80,7 +80,7 @@ export class QueueAdmin implements QueueOperations {
     );
     const oldest = answers.flat().sort((a, b) => b.ageMs - a.ageMs);
     return oldest.slice(0, max).map((task) => ({
-      ...publicFacts(this.#ports, task),
+      ...publicFacts(task),
       sender: plainAddress(task.sender),
       ageMs: Math.max(0, Math.round(task.ageMs)),
       attempts: task.failures + Number(task.program !== undefined),

@@ -6,8 +6,6 @@ export interface QueuePorts {
   readonly partitions: Pick<PartitionAccess, "count" | "ids" | "query">;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  /** Times of the server's restores (see NodeIdentity). */
-  readonly restoresAtS: readonly number[] | undefined;
 }
 
 /** Delay before a failed query is repeated. */

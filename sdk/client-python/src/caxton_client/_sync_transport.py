@@ -16,8 +16,8 @@ from ._transport import Duplex, Metadata, RawStream, Scope, Signal
 T = TypeVar("T")
 
 # Seconds that `close` waits for a thread whose work is cancelled.
-SIGNAL_CHECK = 0.1
 THREAD_END_MAX = 1.0
+SIGNAL_CHECK = 0.1
 
 
 def run(work: Coroutine[Any, Any, T]) -> T:
@@ -79,7 +79,7 @@ class SyncTransport:
                 outcome.set_exception(error)
 
         async def result() -> T:
-            # Python runs a signal's handler only in the main thread, and does not wake it if another thread got the signal.
+            # Only the main thread handles signals, and it is not woken if another thread has got one.
             while not wait([outcome], SIGNAL_CHECK).done:
                 pass
             return outcome.result()

@@ -28,7 +28,9 @@ export interface TaskProgress {
 export interface PendingTask {
   /** The task's ask. */
   readonly envelope: Buffer;
+  /** Time of its turn, on the `servedMs` clock and on the agents' clock. */
   readonly createdMs: number;
+  readonly turnNowMs: number;
   attempt: RunningAttempt | undefined;
   /** Set when an attempt has failed. `isInDoubt` says that one of them was cut off, and so may have taken effect. */
   failures:
@@ -53,10 +55,11 @@ export type TaskControl = { readonly queue: string; readonly asks: readonly numb
   | { readonly kind: "task-progress"; readonly progress: TaskProgress }
 );
 
-export function newTask(envelope: Buffer, createdMs: number): PendingTask {
+export function newTask(envelope: Buffer, createdMs: number, turnNowMs: number): PendingTask {
   return {
     envelope,
     createdMs,
+    turnNowMs,
     attempt: undefined,
     failures: undefined,
     progress: undefined,
@@ -90,16 +93,17 @@ export function applyTaskControl(
 }
 
 export function writeTask(writer: BinaryWriter, { envelope, ...fields }: PendingTask): void {
-  const { createdMs, ...changes } = fields;
+  const { createdMs, turnNowMs, ...changes } = fields;
   writer.constantBlock(envelope);
   writer.f64(createdMs);
+  writer.f64(turnNowMs);
   // Most tasks of a long queue have not changed.
   const hasChanged = Object.values(changes).some((each) => each !== undefined);
   writer.option(hasChanged ? changes : undefined, (some) => writer.utf8(JSON.stringify(some)));
 }
 
 export function readTask(reader: BinaryReader): PendingTask {
-  const task = newTask(Buffer.from(reader.block()), reader.f64());
+  const task = newTask(Buffer.from(reader.block()), reader.f64(), reader.f64());
   return Object.assign(
     task,
     reader.option(() => JSON.parse(reader.utf8()) as Partial<PendingTask>),

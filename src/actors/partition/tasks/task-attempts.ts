@@ -23,7 +23,7 @@ import { recordAttempt } from "./task-spans.ts";
 const INHERITED_LEASE_MS_MIN = 30_000;
 /** Least time between two passes over the running attempts. */
 const SWEEP_MS = 100;
-/** Longest time between two such passes. One that is later by as much shows that the node has stood still. */
+/** Longest time between two such passes. A pass that is this late shows that the node was paused. */
 const WATCH_MS = 250;
 /** Space for an entry with a shortened error, in which JSON may escape each character. */
 const ENTRY_BYTES = 3 * SMALL_ENTRY_BYTES;

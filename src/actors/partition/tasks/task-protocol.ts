@@ -23,9 +23,7 @@ export interface TaskClaim extends OfQueue, Claim {
 
 /** What is known of a task outside its partition. */
 export interface TaskFacts {
-  readonly messageId: string;
-  /** Set if the idempotency key does not derive from the message id. */
-  readonly ownKey: string | undefined;
+  readonly idempotencyKey: string;
   readonly failures: number;
   readonly progress: TaskProgress | undefined;
 }

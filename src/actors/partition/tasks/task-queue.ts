@@ -8,8 +8,6 @@ export interface QueuedTask {
   readonly task: PendingTask;
   readonly queue: TaskQueue;
   readonly rules: TaskRules;
-  /** Set if the idempotency key does not derive from the message id. */
-  readonly ownKey: string | undefined;
   /** The end of the running attempt's lease, on the `servedMs` clock, and the newest stream that has renewed it. */
   leaseUntilMs: number;
   stream: number;

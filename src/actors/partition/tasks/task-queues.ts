@@ -11,7 +11,8 @@ import { Queue } from "../../../base/collections/queue.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
 import { SOURCE_SYSTEM } from "../../../storage/frame-codec.ts";
 import { FLAG_REPLY } from "../../message/envelope-codes.ts";
-import { encodeEnvelope, idOf, receiverOf } from "../../message/envelope.ts";
+import { encodeEnvelope, receiverOf } from "../../message/envelope.ts";
+import { isOldCall } from "../../message/old-work.ts";
 import { PROGRESS_ADDRESS, PROGRESS_HEADER } from "../../message/task-headers.ts";
 import {
   queueNameOf,
@@ -37,6 +38,8 @@ import { TaskPolls } from "./task-polls.ts";
 const CLAIM_BYTES = 1024 * 1024;
 /** Space for the number of an ask in an entry. */
 const ASK_BYTES = 20;
+/** Codes that tell the agent that no attempt has succeeded. */
+const WITHOUT_EFFECT: ReadonlySet<ErrorCode> = new Set(["ASK_TIMEOUT", "TASK_FAILED"]);
 const NOT_LOGGED = "the task may have run: its agent became ephemeral, and the node was restarted";
 
 export class TaskQueues {
@@ -83,13 +86,7 @@ export class TaskQueues {
       (key) => new TaskQueue(key),
     );
     const live = { leaseUntilMs: 0, stream: 0, isEnding: false, onWritten: undefined };
-    // The message ids of an ephemeral actor are not logged, and are used again in a later epoch.
-    const { isEphemeral } = ask.actor.agent;
-    const unloggedKey = isEphemeral
-      ? `${idOf(task.envelope)}-e${this.#host.frames.epoch}`
-      : undefined;
-    const ownKey = rules.idempotencyKey ?? unloggedKey;
-    const queued = { ask, task, queue, rules, ownKey, ...live };
+    const queued = { ask, task, queue, rules, ...live };
     queue.all.add(queued);
     this.byAsk.set(ask.number, queued);
     if (task.attempt === undefined) this.enqueue(queued);
@@ -218,7 +215,9 @@ export class TaskQueues {
 
   /** Parks or fails a task that may not start. */
   #mayStart(queued: QueuedTask): boolean {
-    const { actor } = queued.ask;
+    const { actor, deadlineMs } = queued.ask;
+    // The next tick fails it.
+    if (deadlineMs <= this.#host.clock.servedMs()) return false;
     if (unavailabilityOf(actor.agent, actor) !== undefined) {
       this.#parked.add(queued);
       return false;
@@ -245,8 +244,17 @@ export class TaskQueues {
   /** Answers a task's ask with a failure. `reason` continues a sentence about the task. */
   fail({ ask, task }: QueuedTask, code: ErrorCode, reason: string): void {
     if (!this.#isOpen(ask)) return;
-    const text = `the task in the queue ${queueNameOf(task.envelope)} ${reason}`;
-    this.#host.mail.failures.failAsk(ask.actor, ask.number, code, text);
+    const restore = this.#host.ports.afterRestore();
+    const isInDoubt =
+      WITHOUT_EFFECT.has(code) && restore !== undefined && isOldCall(restore, task.envelope);
+    const doubt = isInDoubt ? "may have run before the server was restored, and " : "";
+    const text = `the task in the queue ${queueNameOf(task.envelope)} ${doubt}${reason}`;
+    this.#host.mail.failures.failAsk(
+      ask.actor,
+      ask.number,
+      isInDoubt ? "OUTCOME_UNKNOWN" : code,
+      text,
+    );
   }
 
   /** Called when the deadline of an ask has passed. Returns false if the ask is no queued task. */

@@ -6,9 +6,11 @@ import type { ClaimedTask, ListedTask, ProgramAttempts, TaskFacts } from "./task
 import type { QueuedTask } from "./task-queue.ts";
 import { attemptTraceparent } from "./task-spans.ts";
 
-function factsOf({ task, ownKey }: QueuedTask): TaskFacts {
-  const { envelope, failures, progress } = task;
-  return { messageId: idOf(envelope), ownKey, failures: failures?.count ?? 0, progress };
+function factsOf({ task, rules }: QueuedTask): TaskFacts {
+  const { envelope, turnNowMs, failures, progress } = task;
+  // Ephemeral actors and copies of the data use message ids again, but at other times.
+  const { idempotencyKey = `${idOf(envelope)}-${Math.floor(turnNowMs)}` } = rules;
+  return { idempotencyKey, failures: failures?.count ?? 0, progress };
 }
 
 export function claimedOf(host: PartitionProcessor, queued: QueuedTask): ClaimedTask {

@@ -112,9 +112,10 @@ export function failHandler(
   return { handler, code, reason };
 }
 
-/** Returns the code for the failure of a cancelled handler. With the code of an exception, the sender or an operator might retry the work. */
+/** Returns the code for the failure of a cancelled handler. With the code of an exception or a quota, the sender or an operator might retry the work. */
 function codeAfterCancellation(cause: ErrorCode): ErrorCode {
-  return cause === "AGENT_FAILED" || cause === "AGENT_REFUSED" ? "MESSAGE_CANCELLED" : cause;
+  const isOwn = cause === "AGENT_FAILED" || cause === "AGENT_REFUSED";
+  return isOwn || isQuotaCode(cause) || isMailboxCode(cause) ? "MESSAGE_CANCELLED" : cause;
 }
 
 /** Whether a tick has failed only because a quota or mailbox is full. Such a tick must not be skipped, because the next one may be a month away. */

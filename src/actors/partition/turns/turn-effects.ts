@@ -174,7 +174,7 @@ function applyAsk(
   const ask = state.addAsk(number, actor, rootSeq, deadlineMs);
   setCancellation(ask, state.clusterVersion, bytes, envelope, service === undefined);
   if (service === "task")
-    state.addTask(ask, newTask(wholeCopyOf(state, bytes, envelope), state.servedMs));
+    state.addTask(ask, newTask(wholeCopyOf(state, bytes, envelope), state.servedMs, nowMs));
   else if (service === "progress") watchProgress(state, ask, receiverOf(bytes, envelope));
   if (service !== undefined) return;
   const receiver = state.agents.get(actor.agent.sent.count(bytes, envelope, state.agents, true));

@@ -77,7 +77,7 @@ export class ScheduleRunner {
 }
 
 class PartitionSchedules {
-  /** Wall-clock time of the next run, as of the last check. */
+  /** Wall-clock time of the next run that waits for no earlier one, as of the last check. */
   nextMs = Infinity;
   private readonly partition: number;
   private readonly ports: ScheduleRunnerPorts;
@@ -116,8 +116,11 @@ class PartitionSchedules {
     const query = { kind: "schedules", partition, allowsStale: true } as const;
     const shares = await own.query(query);
     const active = shares.filter((share) => !share.isPaused && !share.isAgentSuspended);
-    const nextMs = minOf(await Promise.all(active.map((share) => this.advance(share))));
-    this.nextMs = nextMs;
+    const times = await Promise.all(active.map((share) => this.advance(share)));
+    const isHeld = ({ isBusy, schedule }: ScheduleShare): boolean =>
+      isBusy && schedule.overlap === "wait";
+    this.nextMs = minOf(times.filter((_, i) => !isHeld(active[i]!)));
+    const nextMs = minOf(times);
     if (nextMs === Infinity) return Infinity;
     return Math.min(Math.max(nextMs - clock.wallMs(), 0), SLEEP_MS_MAX);
   }

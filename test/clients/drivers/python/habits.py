@@ -9,6 +9,7 @@ import subprocess
 import sys
 import threading
 import time
+import traceback
 import unittest
 import uuid
 from pathlib import Path
@@ -40,8 +41,16 @@ class Threads(unittest.TestCase):
     def test_ctrl_c_stops_a_server_also_if_another_thread_gets_the_signal(self):
         server = self.caxton.serve(f"default/q{uuid.uuid4().hex}", lambda task: "")
         server.ready()
-        # The main thread must be waiting by then. If it is not, the signal fails the test.
-        threading.Timer(1, lambda: signal.pthread_kill(threading.get_ident(), signal.SIGINT)).start()
+        main = threading.get_ident()
+
+        def interrupt():
+            while sys._current_frames()[main].f_code.co_name != "wait" or not any(
+                frame.name == "result" for frame in traceback.extract_stack(sys._current_frames()[main])
+            ):
+                time.sleep(0.01)
+            signal.pthread_kill(threading.get_ident(), signal.SIGINT)
+
+        threading.Thread(target=interrupt, daemon=True).start()
         self.assertIsNone(server.wait())
 
     def test_arguments_that_cannot_be_sent_are_refused(self):
