@@ -31,7 +31,7 @@ export const CHECKPOINT_13 = "6292ce0c";
 /** Checkpoints of version 14, and cancellations (cluster version 11). */
 export const CHECKPOINT_14 = "c05d058f";
 /** Checkpoints of version 15, and tasks (cluster version 12). */
-export const CHECKPOINT_15 = "f5f5d7c2";
+export const CHECKPOINT_15 = "884fa7f4";
 
 export const RELEASES = [OLDEST, CLUSTER_VERSION_1, PREVIOUS] as const;
 /** One commit for each stored format that is not the format of a release. */
