@@ -180,14 +180,19 @@ describe("a node", () => {
 
   test("refuses growth over storedBytesMax, keeps everything, and lets the agent delete", async () => {
     await node.deploy("stored/a", { quota: { storedBytesMax: 25_000 } });
-    await node.client.send("stored/a/undoing", "undo z", { id: "undo" });
+    const undone = node.client
+      .ask("stored/a/undoing", "undo z", { id: "undo" })
+      .catch((error: unknown) => error);
+    await until(
+      async () => (await node.client.actors.listActors({ namespace: "stored" })).actors.length > 0,
+    );
     for (const key of ["a", "b", "c"]) await node.ask("stored/a/k", `put ${key}`);
     await until(
       async () => (await node.codeOf(`stored/a/new-${performance.now()}`, "keys")) !== "OK",
     );
     const send = { receiver: "stored/a/k", content: bytes("put d") };
-    const isRefused = () =>
-      node.wire.send({ ...send, content: bytes("keys") }).then(
+    const isRefused = (receiver = send.receiver) =>
+      node.wire.send({ receiver, content: bytes("keys") }).then(
         () => false,
         () => true,
       );
@@ -199,14 +204,12 @@ describe("a node", () => {
     expect(await node.codeOf("stored/a/k", "keep")).toBe("STORAGE_QUOTA_EXCEEDED");
     expect(await node.ask("stored/a/k", "keys")).toBe("a,b,c");
     expect(await node.letters("stored")).toEqual([]);
-    // With the quota's code, an operator would retry the cancelled work.
-    await node.client.cancel("stored/a/undoing", "undo");
-    const { deadLetters } = node.client;
-    const letters = async () =>
-      (await deadLetters.listDeadLetters({ namespace: "stored" })).deadLetters;
-    const reason = expect.stringContaining("storedBytesMax");
-    await expect.poll(letters).toMatchObject([{ code: "MESSAGE_CANCELLED", reason }]);
-    await deadLetters.dropDeadLetter({ id: (await letters())[0]!.id });
+    const undoing = "stored/a/undoing";
+    await until(() => isRefused(undoing));
+    await node.client.cancel(undoing, "undo");
+    expect(await undone).toMatchObject({ code: "MESSAGE_CANCELLED" });
+    expect(await node.ask(undoing, "keys"), "the compensation's data").toBe("z");
+    await node.ask(undoing, "delete z");
     for (const key of ["a", "b", "c"]) await node.ask("stored/a/k", `delete ${key}`);
     await until(async () => (await node.codeOf("stored/a/k", "put d")) === "OK");
   });

@@ -80,12 +80,13 @@ export class StoredGrowth {
   }
 }
 
-/** Whether growth is allowed: the turn handles a client's send, which was acknowledged while there was space, or a cancel message, which must run. */
+/** Whether growth is allowed: the turn handles a client's send, which was acknowledged while there was space, or a cancel message or a compensation, which must run. */
 function isExempt(batch: TurnBatch, i: number): boolean {
   const message = batch.messages[i]!;
   const { flags } = batch.handlers[i] ?? message;
   const isSendOfClient = (flags & (FLAG_CLIENT | FLAG_WANTS_REPLY)) === FLAG_CLIENT;
-  return isSendOfClient || (message.flags & FLAG_CANCEL) !== 0;
+  const isCompensation = batch.handlers[i]?.isCancelled === true;
+  return isSendOfClient || isCompensation || (message.flags & FLAG_CANCEL) !== 0;
 }
 
 /** Returns the size of the payload that a one-shot timer has freed by firing. Setting that timer again is no growth. */
