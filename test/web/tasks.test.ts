@@ -103,14 +103,18 @@ describe("a lease", () => {
   });
 
   test("whose result comes in the first request of a stream is not released", async () => {
-    const outcome = agent.run({ queue: "reported", attemptsMax: 1 });
-    const { lease } = await raw({ queue: "reported" }).task();
-    const [kind, content] = [TaskReportKind.SUCCEEDED, Buffer.from("first")];
-    const reports = [TaskReport.create({ lease, kind, content })];
+    // The second result reaches its partition only after the first is durable.
+    const [bytes, kind] = [2 ** 20, TaskReportKind.SUCCEEDED];
+    const outcomes = agent.runAll({ queue: "reported", inputs: [1, 2], bytes: 1, attemptsMax: 1 });
+    const first = raw({ queue: "reported", slots: 2 });
+    await first.task(1);
+    const content = Buffer.alloc(bytes);
+    const reports = first.tasks.map(({ lease }) => TaskReport.create({ lease, kind, content }));
     const next = raw({ queue: "reported", stream: 2, reports });
-    await until(() => /accepted|refused/.test(next.answers.get(lease) ?? ""));
-    expect(next.answers.get(lease)).toBe("accepted");
-    expect(await outcome).toMatchObject({ result: "first" });
+    const answers = () => reports.map(({ lease }) => next.answers.get(lease) ?? "");
+    await until(() => answers().every((answer) => /accepted|refused/.test(answer)));
+    expect(answers()).toEqual(["accepted", "accepted"]);
+    expect(await outcomes).toMatchObject([{ result: bytes }, { result: bytes }]);
   });
 
   test("ends soon after its program has gone, and a task with one attempt does not run again", async () => {
