@@ -15,7 +15,7 @@ import { Driver } from "./driver.ts";
 import { install, type Language, LANGUAGES, outputOfExample, run } from "./languages.ts";
 import type { Scene } from "./scene.ts";
 import { type SecureCluster, startSecureCluster } from "./secure-cluster.ts";
-import { beginOutage, HELD, serving, TASKS } from "./task-behaviours.ts";
+import { beginOutage, HELD, serving, TASKS, TASKS_ACROSS_A_KILL } from "./task-behaviours.ts";
 
 const BEHAVIOUR_MS_MAX = 120_000;
 
@@ -171,7 +171,12 @@ describe("across the kill of its node", { timeout: BEHAVIOUR_MS_MAX }, () => {
   let outcomes: Promise<void>[];
 
   beforeAll(async () => {
-    const begun = cases.map(({ language, begin }) => begin(sceneOf(language)));
+    // The other cases call without a pause. Beside them, the tasks would take so long to begin that those calls time out.
+    const early = cases.map(({ language, title, begin }) =>
+      title in TASKS_ACROSS_A_KILL ? begin(sceneOf(language)) : undefined,
+    );
+    await Promise.allSettled(early.filter((each) => each !== undefined));
+    const begun = cases.map(({ language, begin }, i) => early[i] ?? begin(sceneOf(language)));
     await Promise.allSettled(begun);
     await cluster.nodes.kill("a");
     outcomes = begun.map(async (goOn) => (await goOn)());

@@ -220,7 +220,7 @@ export const TASKS: Behaviours = {
 export const TASKS_ACROSS_A_KILL = {
   async "repeats no running task and loses no result, in every partition"(scene: Scene) {
     const { agent, name: queue } = scene;
-    // On a busy machine, the takeover of all these tests' actors can outlast the default lease.
+    // The other cases saturate the program, which on a busy machine can outlast the default lease.
     const program = await serving(await scene.connect(), queue, { leaseMs: 120_000 });
     const keys = actorsOf(agent.name, queue).map((address) => address.split("/")[2]!);
     for (const key of keys) await agent.send({ queue, inputs: ["hold"], attemptsMax: 1 }, key);
