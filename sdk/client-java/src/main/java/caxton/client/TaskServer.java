@@ -267,7 +267,7 @@ public final class TaskServer implements AutoCloseable {
       while (!isHalfClosed && terms != null && leases.hasReports() && attempt.isReady()) {
         attempt.sendMessage(leases.takeReports());
       }
-      // After done, the node would run the tasks of a closed client again, as if they had not begun.
+      // After done, the node would repeat the tasks of a closed client, as if they had not begun.
       if (!isHalfClosed && isDraining && leases.isEmpty()) {
         isHalfClosed = true;
         attempt.sendMessage(ServeTasksRequest.newBuilder().setDone(true).build());
