@@ -86,7 +86,7 @@ test("nodes of two versions take partitions over from each other, and callers no
   const early = taskAgent();
   await early.deploy();
   expect(await early.run({ queue: "q" }, "early")).toMatchObject({
-    code: "CLUSTER_VERSION_TOO_OLD",
+    code: "AGENT_NOT_FOUND",
   });
   // Nodes of the previous version must continue with all that the new node has written. This also undoes the upgrade.
   await replace("b", "SIGTERM", LAUNCHER);
