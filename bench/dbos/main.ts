@@ -1,7 +1,7 @@
 /**
  * Runs the tasks of bench/task-program as workflows on a queue of DBOS, and submits them from the same process. For each line
  * "LANES SECONDS" on standard input, it prints the figures of that load as JSON.
- * Arguments: the folder in which DBOS is installed, and the URL of its database.
+ * Arguments: the folder in which DBOS is installed, the URL of its database, and the polling interval in ms.
  */
 import { createRequire } from "node:module";
 import { join } from "node:path";
@@ -28,11 +28,11 @@ interface Sdk {
   ): (input: Input) => Promise<Handle>;
 }
 
-/** The default is a second. One caller gets the shortest interval, and many get one that leaves the database time for their work. */
-const POLLING_MS = { alone: 1, loaded: 10 };
+const QUEUE = "double";
 const POOL_SIZE = 20;
 
-const [packages, systemDatabaseUrl] = process.argv.slice(2);
+const [packages, systemDatabaseUrl, interval] = process.argv.slice(2);
+const pollingIntervalMs = Number(interval);
 const { DBOS } = createRequire(join(packages!, "package.json"))("@dbos-inc/dbos-sdk") as {
   DBOS: Sdk;
 };
@@ -52,31 +52,25 @@ DBOS.setConfig({
   logLevel: "error",
 });
 await DBOS.launch();
-const queues = new Set<string>();
+await DBOS.registerQueue(QUEUE, { minPollingIntervalMs: pollingIntervalMs });
 let last = 0;
 
-function callOn(queueName: keyof typeof POLLING_MS): Call {
-  return async () => {
-    const n = ++last;
-    const ran = new Promise<void>((resolve) => waiting.set(n, resolve));
-    const handle = await DBOS.startWorkflow(double, { queueName })({ n });
-    await ran;
-    waiting.delete(n);
-    const result = await handle.getResult({ pollingIntervalMs: POLLING_MS[queueName] });
-    if (result.n !== 2 * n) throw new Error(`got ${result.n} for ${n}`);
-  };
-}
+const call: Call = async () => {
+  const n = ++last;
+  const ran = new Promise<void>((resolve) => waiting.set(n, resolve));
+  const handle = await DBOS.startWorkflow(double, { queueName: QUEUE })({ n });
+  await ran;
+  waiting.delete(n);
+  const result = await handle.getResult({ pollingIntervalMs });
+  if (result.n !== 2 * n) throw new Error(`got ${result.n} for ${n}`);
+};
 
 process.stdout.write("ready\n");
 for await (const line of createInterface(process.stdin)) {
   const [lanes, seconds] = line.split(" ").map(Number) as [number, number];
-  const queue = lanes === 1 ? "alone" : "loaded";
-  if (!queues.has(queue))
-    await DBOS.registerQueue(queue, { minPollingIntervalMs: POLLING_MS[queue] });
-  queues.add(queue);
   const load = await atOnce(
     seconds,
-    Array.from({ length: lanes }, () => callOn(queue)),
+    Array.from({ length: lanes }, () => call),
   );
   process.stdout.write(`${JSON.stringify(figuresOf(load))}\n`);
 }

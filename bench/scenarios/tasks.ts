@@ -18,6 +18,8 @@ import type { PeerOptions } from "./options.ts";
 const BENCH = join(import.meta.dirname, "..");
 /** Numbers of concurrent callers. */
 const LANES = [1, 64, 512] as const;
+/** DBOS's default is a second. One caller gets the shortest interval, and many get one that leaves the database time for their work. */
+const POLLING_MS = { alone: 1, loaded: 10 };
 const WARM_UP_SHARE = 0.5;
 const SENDS_AT_ONCE = 500;
 
@@ -37,15 +39,7 @@ export async function tasks(options: TasksOptions): Promise<Omit<Report, "scenar
   );
   const postgres = new Postgres(directory, (await freePorts(1))[0]!, ["shared_buffers=1GB"]);
   await postgres.start();
-  const dbos = await withChild(
-    [join(BENCH, "dbos/main.ts"), packages, postgres.url],
-    (child) => {
-      const measure: Measure = async (lanes, seconds) =>
-        JSON.parse(await child.ask(`${lanes} ${seconds}`)) as LoadFigures;
-      return atLanes("dbos", LANES, measure, options);
-    },
-    allCores,
-  ).finally(() => postgres.kill());
+  const dbos = await measureDbos(packages, postgres.url, options).finally(() => postgres.kill());
   const figures = { ...caxton, ...dbos };
   const ratio = (name: string, a = "caxton", b = "dbos"): number =>
     figures[`${a}_${name}`]! / figures[`${b}_${name}`]!;
@@ -61,6 +55,24 @@ export async function tasks(options: TasksOptions): Promise<Omit<Report, "scenar
       dbos: `SDK ${PEERS.dbos["@dbos-inc/dbos-sdk"]} on PostgreSQL ${postgres.version}`,
     },
   };
+}
+
+/** Each polling interval gets its own process and database, because an idle queue goes on polling. */
+async function measureDbos(packages: string, url: string, options: TasksOptions): Promise<Figures> {
+  const at = (pollingMs: number, levels: readonly number[]): Promise<Figures> =>
+    withChild(
+      [join(BENCH, "dbos/main.ts"), packages, `${url}_${pollingMs}`, String(pollingMs)],
+      async (child) => {
+        const measure: Measure = async (lanes, seconds) =>
+          JSON.parse(await child.ask(`${lanes} ${seconds}`)) as LoadFigures;
+        await measure(LANES.at(-1)!, options.seconds * WARM_UP_SHARE);
+        return atLanes("dbos", levels, measure, options);
+      },
+      allCores,
+    );
+  // The best rate is that of the second run.
+  const alone = await at(POLLING_MS.alone, LANES.slice(0, 1));
+  return { ...alone, ...(await at(POLLING_MS.loaded, LANES.slice(1))) };
 }
 
 export async function measureCaxton(node: RunningNode, options: TasksOptions): Promise<Figures> {
