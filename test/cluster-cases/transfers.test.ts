@@ -46,7 +46,7 @@ test("a takeover repeats no running task, and keeps a queue's limit", async () =
   const keys = Array.from({ length: 24 }, (_, i) => `k${i}`);
   for (const key of keys) await agent.send({ queue: "moved", attemptsMax: 1 }, key);
   await until(() => running === 12);
-  // Each partition moves, and so does the queue's home. Both programs lose their node.
+  // The partitions of two nodes move, and both programs lose their node.
   await cluster.kill("a");
   await cluster.add("d");
   await cluster.stop("c", "SIGTERM").then((directory) => rmSync(directory, { recursive: true }));

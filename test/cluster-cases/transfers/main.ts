@@ -21,6 +21,8 @@ connect({ endpoint }).serve(
         await db.query("INSERT INTO entries VALUES ($1, $2, -1), ($1, $3, 1)", [id, from, to]);
       await db.query("COMMIT");
       isBroken = false;
+      // A kill rarely comes between the commit and the report, where only the receipt prevents a second transfer.
+      if (task.attempt === 1 && id % 100 === 0) throw new Error("failed after the commit");
       return id;
     } finally {
       db.release(isBroken);
