@@ -68,8 +68,10 @@ export class StoredGrowth {
     );
     // Memory counts only against the quota, and timers only against the checkpoint's size. Key-value state counts against both.
     const hasMoreData = state > 0 || (actor.live?.memoryBytes ?? 0) > memoryBytes;
+    // A compensation may exceed its own quota, but not the checkpoint that all agents share.
+    const isCompensation = batch.handlers[i]?.isCancelled === true;
     const refusal =
-      (hasMoreData ? dataRefusal(actor.agent) : undefined) ??
+      (hasMoreData && !isCompensation ? dataRefusal(actor.agent) : undefined) ??
       (state + timers > firedBytesOf(actor, batch.messages[i]!)
         ? checkpointRefusal(actor.agent, this.partition)
         : undefined);
@@ -80,13 +82,12 @@ export class StoredGrowth {
   }
 }
 
-/** Whether growth is allowed: the turn handles a client's send, which was acknowledged while there was space, or a cancel message or a compensation, which must run. */
+/** Whether growth is allowed: the turn handles a client's send, which was acknowledged while there was space, or a cancel message, which must run. */
 function isExempt(batch: TurnBatch, i: number): boolean {
   const message = batch.messages[i]!;
   const { flags } = batch.handlers[i] ?? message;
   const isSendOfClient = (flags & (FLAG_CLIENT | FLAG_WANTS_REPLY)) === FLAG_CLIENT;
-  const isCompensation = batch.handlers[i]?.isCancelled === true;
-  return isSendOfClient || isCompensation || (message.flags & FLAG_CANCEL) !== 0;
+  return isSendOfClient || (message.flags & FLAG_CANCEL) !== 0;
 }
 
 /** Returns the size of the payload that a one-shot timer has freed by firing. Setting that timer again is no growth. */
