@@ -18,7 +18,7 @@ export interface Study {
   readonly documents: Readonly<Record<string, string>>;
 }
 
-/** What a lead keeps in its state under `status`. */
+/** The value of the key `status` in a lead's key-value state. */
 export interface Status {
   readonly step: "working" | "waiting" | "filed" | "cancelled" | "failed";
   readonly findings?: readonly Finding[];

@@ -71,6 +71,7 @@ export class QueueServer implements TaskServer {
   readonly #due = new Set<TaskAttempt>();
   /** Attempts whose final report is written on the present stream. */
   readonly #written = new Set<TaskAttempt>();
+  /** Attempts whose handler has not been called, each with the function that calls it. */
   readonly #unstarted = new Map<TaskAttempt, () => void>();
   #admitted!: () => void;
   /** Undefined between streams, and when this side is closed. */
@@ -214,7 +215,9 @@ export class QueueServer implements TaskServer {
     }
     for (const lease of renewed) {
       const attempt = this.#attempts.get(lease);
-      if (attempt !== undefined) attempt.renewedMs = nowMs;
+      // A renewal, too, may have waited in a buffer.
+      if (attempt !== undefined)
+        attempt.renewedMs = this.#unstarted.has(attempt) ? this.#readMs : nowMs;
     }
     for (const lease of stop)
       this.#attempts.get(lease)?.abort("The task was cancelled, or its time is over.");
@@ -227,7 +230,7 @@ export class QueueServer implements TaskServer {
         );
     }
     if (this.#stream !== undefined) for (const task of tasks) this.#take(task);
-    this.#startDue();
+    this.#startFresh();
     this.#closeIfDone();
   }
 
@@ -246,7 +249,7 @@ export class QueueServer implements TaskServer {
   }
 
   /** A task that has waited behind other handlers, or while the process was frozen, may have lost its lease. It waits for a renewal. */
-  #startDue(): void {
+  #startFresh(): void {
     for (const [attempt, start] of this.#unstarted) {
       if (!attempt.isAborted && performance.now() - attempt.renewedMs > this.#leaseMs / 2) continue;
       this.#unstarted.delete(attempt);
@@ -310,7 +313,7 @@ export class QueueServer implements TaskServer {
       if (nowMs - attempt.renewedMs > leaseMs)
         attempt.abort("The task's lease could not be renewed.");
     if (nowMs - this.#heardMs > leaseMs / 2) this.#giveUp();
-    this.#startDue();
+    this.#startFresh();
   }
 
   #closeIfDone(): void {

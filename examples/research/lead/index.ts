@@ -37,7 +37,7 @@ export async function onMessage(message: Message, ctx: Context): Promise<unknown
     await approval.message;
     // From here on, a cancellation could come too late for the database. It takes effect only after `cancelGraceMs`.
     const report = { question: study.question, findings };
-    const rules = { attemptsMax: Infinity, idempotencyKey: ctx.key };
+    const rules = { attemptsMax: Infinity, idempotencyKey: `${ctx.key}/${message.id}` };
     await ctx.shield(() => ctx.task("archive", report, rules));
     say("filed", { findings });
   } catch (error) {

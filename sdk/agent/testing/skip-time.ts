@@ -7,7 +7,7 @@ export type NextWork = Awaited<ReturnType<RunningServer["nextWork"]>>;
 /** Real time for which the clock waits at one moment. */
 const BUSY_MS_MAX = 30_000;
 /** A skip stops this long before the next work, so that idle actors expire first. */
-const EXPIRY_MS = 1000;
+const STOP_AHEAD_MS = 1000;
 
 export interface SkipPorts {
   nextWork(): Promise<NextWork>;
@@ -21,7 +21,10 @@ export async function skipTime(ports: SkipPorts, ms: number): Promise<void> {
   for (let leftMs = Math.ceil(ms); ;) {
     const inMs = await untilIdle(ports);
     if (leftMs === 0) return;
-    const stepMs = Math.min(leftMs, Math.ceil(inMs > 2 * EXPIRY_MS ? inMs - EXPIRY_MS : inMs));
+    const stepMs = Math.min(
+      leftMs,
+      Math.ceil(inMs > 2 * STOP_AHEAD_MS ? inMs - STOP_AHEAD_MS : inMs),
+    );
     ports.skip(stepMs);
     leftMs -= stepMs;
   }

@@ -52,7 +52,8 @@ type TaskServiceClient interface {
 	//     unless they are all of one lease.
 	//  3. aborts a handler at `stop`, and when `lease_ms` have passed since its task or its newest `renewed` arrived. If the
 	//     handler then fails, the report is INTERRUPTED. It starts no handler for a task that may have arrived more than half of
-	//     `lease_ms` ago, such as while the program was frozen, unless the lease has been renewed since.
+	//     `lease_ms` ago, such as while the program was frozen, unless the lease has been renewed since. It waits
+	//     for that renewal, or ends the stream and ignores its tasks. An aborted task is INTERRUPTED even if it has not begun.
 	//  4. opens another stream, to any node, when the stream ends or has brought no response for half of `lease_ms`. It
 	//     ignores the old stream from then on, and writes the unanswered final reports again. It gives up only if the error
 	//     is neither retryable nor one of the connection, and a new token does not help.
@@ -134,7 +135,8 @@ type TaskServiceServer interface {
 	//     unless they are all of one lease.
 	//  3. aborts a handler at `stop`, and when `lease_ms` have passed since its task or its newest `renewed` arrived. If the
 	//     handler then fails, the report is INTERRUPTED. It starts no handler for a task that may have arrived more than half of
-	//     `lease_ms` ago, such as while the program was frozen, unless the lease has been renewed since.
+	//     `lease_ms` ago, such as while the program was frozen, unless the lease has been renewed since. It waits
+	//     for that renewal, or ends the stream and ignores its tasks. An aborted task is INTERRUPTED even if it has not begun.
 	//  4. opens another stream, to any node, when the stream ends or has brought no response for half of `lease_ms`. It
 	//     ignores the old stream from then on, and writes the unanswered final reports again. It gives up only if the error
 	//     is neither retryable nor one of the connection, and a new token does not help.

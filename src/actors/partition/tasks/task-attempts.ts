@@ -205,7 +205,7 @@ export class TaskAttempts {
   }
 }
 
-/** A lease that was renewed since the standstill gains nothing. */
+/** A lease that was renewed since the pause gains nothing. */
 function extendLease(queued: QueuedTask, byMs: number, nowMs: number): void {
   const wholeMs = Math.max(queued.leaseUntilMs, nowMs + queued.task.attempt!.leaseMs);
   queued.leaseUntilMs = Math.min(queued.leaseUntilMs + byMs, wholeMs);

@@ -38,7 +38,7 @@ import { TaskPolls } from "./task-polls.ts";
 const CLAIM_BYTES = 1024 * 1024;
 /** Space for the number of an ask in an entry. */
 const ASK_BYTES = 20;
-/** Codes that tell the agent that no attempt has succeeded. */
+/** Codes from which an agent may conclude that its task had no effect. */
 const WITHOUT_EFFECT: ReadonlySet<ErrorCode> = new Set(["ASK_TIMEOUT", "TASK_FAILED"]);
 const NOT_LOGGED = "the task may have run: its agent became ephemeral, and the node was restarted";
 

@@ -117,9 +117,9 @@ class PartitionSchedules {
     const shares = await own.query(query);
     const active = shares.filter((share) => !share.isPaused && !share.isAgentSuspended);
     const times = await Promise.all(active.map((share) => this.advance(share)));
-    const isHeld = ({ isBusy, schedule }: ScheduleShare): boolean =>
+    const waitsForEarlierRun = ({ isBusy, schedule }: ScheduleShare): boolean =>
       isBusy && schedule.overlap === "wait";
-    this.nextMs = minOf(times.filter((_, i) => !isHeld(active[i]!)));
+    this.nextMs = minOf(times.filter((_, i) => !waitsForEarlierRun(active[i]!)));
     const nextMs = minOf(times);
     if (nextMs === Infinity) return Infinity;
     return Math.min(Math.max(nextMs - clock.wallMs(), 0), SLEEP_MS_MAX);
