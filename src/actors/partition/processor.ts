@@ -76,8 +76,12 @@ export interface PartitionPorts extends TurnPorts {
   readonly span?: ((span: Span) => void) | undefined;
 }
 
-/** Maximum time between two frames while an actor waits for a reply. See `quietEndMs` for the reason. */
+/** Bounds of the time between two frames while an actor waits for a reply. See `quietEndMs` for the reason. */
+const QUIET_MS_MIN = 5000;
 const QUIET_MS_MAX = 600_000;
+/** Between these bounds, it is this share of the time until the next deadline. */
+const QUIET_SHARE = 0.25;
+
 export class PartitionProcessor {
   readonly id: number;
   readonly state: PartitionState;
@@ -232,11 +236,13 @@ export class PartitionProcessor {
    * as downtime, which extends the deadlines of asks. Writing a frame now and then limits how much idle time is mistaken for downtime.
    */
   private get quietEndMs(): number {
-    const { askDeadlines, sleepers, time } = this.state;
-    const isAskOpen =
-      askDeadlines.minKey < Infinity || (sleepers.hasDeadlines && sleepers.count > 0);
-    if (!isAskOpen) return Infinity;
-    return Math.max(time.entryMs, time.elapsedMs) + QUIET_MS_MAX;
+    const { asks, askDeadlines, sleepers, time } = this.state;
+    const deadlineMs = asks.size > 0 ? askDeadlines.minKey + time.pausedMs : Infinity;
+    const hasOthers = this.tasks.byAsk.size > 0 || (sleepers.hasDeadlines && sleepers.count > 0);
+    if (deadlineMs === Infinity && !hasOthers) return Infinity;
+    const writtenMs = Math.max(time.entryMs, time.elapsedMs);
+    const quietMs = QUIET_SHARE * (deadlineMs - writtenMs);
+    return writtenMs + Math.min(QUIET_MS_MAX, Math.max(QUIET_MS_MIN, quietMs));
   }
 
   /** Handles everything that is due: delayed retries, timers, cancellations, leases, and the deadlines of asks, upgrades and `destroy`. */

@@ -115,21 +115,24 @@ describe.each(JUMPS)("on another node, whose clock differs: %s", (_what, differe
   });
 });
 
-test("a restart after a quiet time does not extend the deadline of an ask by that time", () => {
-  const text = `default/ticker/1 ${HOUR_MS} wait 1 ${2 * HOUR_MS}`;
-  const { driver } = waiting([asker, ticker], "default/asker/1", text);
-  const statusAfter = (passedMs: number): unknown => {
-    for (let minutes = 0; minutes < passedMs / 60_000; minutes++) {
-      driver.nowMs += 60_000;
-      driver.tick();
-      driver.settle();
-    }
-    return driver.query({ kind: "actor", partition: 0, address: "default/asker/1" });
-  };
-  expect(statusAfter(0.9 * HOUR_MS)).toMatchObject({ status: "open" });
-  driver.restart();
-  expect(statusAfter(0.3 * HOUR_MS)).toMatchObject({ status: "idle" });
-});
+test.for([60_000, HOUR_MS])(
+  "a restart after a quiet time does not extend a deadline of %i ms by that time",
+  (deadlineMs) => {
+    const text = `default/ticker/1 ${deadlineMs} wait 1 ${2 * deadlineMs}`;
+    const { driver } = waiting([asker, ticker], "default/asker/1", text);
+    const statusAfter = (passedMs: number): unknown => {
+      for (let ms = 0; ms < passedMs; ms += deadlineMs / 60) {
+        driver.nowMs += deadlineMs / 60;
+        driver.tick();
+        driver.settle();
+      }
+      return driver.query({ kind: "actor", partition: 0, address: "default/asker/1" });
+    };
+    expect(statusAfter(0.9 * deadlineMs)).toMatchObject({ status: "open" });
+    driver.restart();
+    expect(statusAfter(0.2 * deadlineMs)).toMatchObject({ status: "idle" });
+  },
+);
 
 test("the time that programs read never goes back, and does not stand still", () => {
   let [wallMs, monotonicMs] = [1000 + HOUR_MS, 0];
