@@ -122,7 +122,10 @@ export function followUp(host: PartitionProcessor, follow: ControlFollowUp): voi
     ports.logError(address, `reset the actor, which ended its work (${work})`);
   }
   for (const actor of follow.dropped) ports.executor.drop(actor);
-  for (const actor of follow.unavailable) host.pressure.measure(actor);
+  for (const actor of follow.unavailable) {
+    host.pressure.measure(actor);
+    host.cancellations.handlers.interrupt(actor);
+  }
   for (const { actor, handler } of follow.cancelled)
     host.cancellations.handlers.begin(actor, handler);
   for (const { actor, handler } of follow.ended) {

@@ -3,19 +3,21 @@
  *
  * Owns the deadlines of their grace periods. These are not logged, so a grace period begins again when the partition is opened.
  * 1. Until a handler's code has got the notice, each of its asks fails at once, unless it is shielded. Later asks are compensation.
- * 2. The grace period begins with the notice's turn, and is renewed while the actor can't run.
+ * 2. The grace period begins with the notice's turn. It is renewed until the actor has been able to run for a whole period.
  */
 import { MinHeap } from "../../../base/collections/heap.ts";
 import { SOURCE_SYSTEM } from "../../../storage/frame-codec.ts";
 import { CANCEL_GRACE_DEFAULT_MS } from "../../agent/manifest.ts";
+import { agentOf } from "../../message/address.ts";
 import {
   CANCELLED,
   encodeCancellationNotice,
   isCancellationNotice,
 } from "../../message/cancellation.ts";
+import { queueNameOf } from "../../message/task-rules.ts";
 import type { PartitionProcessor } from "../processor.ts";
-import type { Actor } from "../state/actor.ts";
-import { unavailabilityOf } from "../state/availability.ts";
+import type { Actor, Handler, PendingAsk } from "../state/actor.ts";
+import { shortReason, unavailabilityOf } from "../state/availability.ts";
 import type { PendingMessage } from "../state/pending-message.ts";
 
 export class CancelledHandlers {
@@ -24,6 +26,9 @@ export class CancelledHandlers {
   readonly #unaware = new WeakMap<Actor, Set<number>>();
   /** Ordered on the `servedMs` clock. A handler that has ended stays here until its deadline, without its message. */
   readonly #deadlines = new MinHeap<{ readonly actor: Actor; readonly rootSeq: number }>();
+
+  /** Handlers whose actor has been unable to run during their current grace period. */
+  readonly #interrupted = new WeakSet<Handler>();
 
   constructor(host: PartitionProcessor) {
     this.#host = host;
@@ -73,25 +78,52 @@ export class CancelledHandlers {
       if (unaware.has(ask.rootSeq) && !ask.isShielded) this.#host.mail.failures.cancelAsk(ask);
   }
 
+  /** Called when the actor has become unavailable. */
+  interrupt(actor: Actor): void {
+    for (const handler of actor.handlers.values()) this.#interrupted.add(handler);
+  }
+
   #startGrace(actor: Actor, rootSeq: number): void {
+    const handler = actor.handlers.get(rootSeq);
+    if (handler === undefined) return;
+    if (this.#isHeld(actor)) this.#interrupted.add(handler);
+    else this.#interrupted.delete(handler);
     this.#deadlines.push(this.#host.clock.servedMs() + graceMsOf(actor), { actor, rootSeq });
+  }
+
+  #isHeld(actor: Actor): boolean {
+    return unavailabilityOf(actor.agent, actor) !== undefined || this.#host.oldWork.holdMs > 0;
   }
 
   tick(): void {
     const host = this.#host;
     while (this.#deadlines.minKey <= host.clock.servedMs() && !host.frames.hasWaiting) {
       const { actor, rootSeq } = this.#deadlines.pop()!;
-      if (!actor.handlers.has(rootSeq)) continue;
-      if (unavailabilityOf(actor.agent, actor) !== undefined || host.oldWork.holdMs > 0) {
+      const handler = actor.handlers.get(rootSeq);
+      if (handler === undefined) continue;
+      if (this.#interrupted.has(handler) || this.#isHeld(actor)) {
         this.#startGrace(actor, rootSeq);
         continue;
       }
-      const reason = `${CANCELLED.reason}, and the node has ended its handler after ${graceMsOf(actor)} ms (spec.cancelGraceMs)`;
+      const reason = `${CANCELLED.reason}, and the node has ended its handler after ${graceMsOf(actor)} ms (spec.cancelGraceMs)${unfinished(actor, rootSeq)}`;
       host.ports.logError(actor.address, `${CANCELLED.code}: ${reason}`);
       const fields = { actor: actor.address, handler: rootSeq, code: CANCELLED.code, reason };
       host.control({ kind: "end-handlers", atMs: host.clock.nowMs(), ...fields });
     }
   }
+}
+
+/** Names the work that ends with the handler, because an operator may have to complete its compensation. */
+function unfinished({ asks }: Actor, rootSeq: number): string {
+  const own = asks.values().filter((ask) => ask.rootSeq === rootSeq);
+  const names = new Set(own.flatMap(nameOf));
+  return names.size === 0 ? "" : shortReason(`. Unfinished: ${[...names].join(", ")}`);
+}
+
+function nameOf({ task, request, receiver }: PendingAsk): string[] {
+  if (task !== undefined) return [`a task in the queue ${queueNameOf(task.envelope)}`];
+  if (request !== undefined) return ["an HTTP call"];
+  return receiver === "" ? [] : [`an ask to the agent ${agentOf(receiver)}`];
 }
 
 function graceMsOf({ revision }: Actor): number {

@@ -5,8 +5,10 @@ import { writeCheckpoint } from "../../../../src/actors/partition/checkpoint/che
 import { CLUSTER_VERSION } from "../../../../src/base/cluster-version.ts";
 import { MIB } from "../../../support/large-contents.ts";
 import { lettersIn, ShardDriver } from "../../../support/shard-driver.ts";
+import { agentBuilder, call, i32, i64, ModuleBuilder } from "../../../support/wasm-builder.ts";
 import { fixtureModule } from "../../../support/wire.ts";
 import {
+  AGENT,
   at,
   checkpointNow,
   damage,
@@ -140,6 +142,25 @@ test("a compiled agent gets the notice as a failure, and then its next message",
   expect(cancel(driver, "running")).toBe("stopping");
   expect(handledBy(driver, ANNA).slice(1)).toEqual(["the message was cancelled", "put last 1"]);
   expectSameAsLog(driver);
+});
+
+test("a handler gets a whole grace period after its agent was suspended for most of one", () => {
+  // Each turn sets a timer, and leaves its handler open.
+  const builder = new ModuleBuilder();
+  const timerSet = builder.importFunction("caxton", "timer_set", ["i64", "i32", "i32", "i32"], []);
+  const handle = [i64(1), i32(DAY_MS), i32(0), i32(0), call(timerSet), i32(1)].flat();
+  const wasm = agentBuilder(handle, builder).build();
+  const driver = sleepyShard([{ name: "probe", wasm, spec: "cancelGraceMs: 1000" }]);
+  driver.submit(ANNA, "stays open", { id: "running" });
+  driver.settle();
+  expect(cancel(driver, "running")).toBe("stopping");
+  driver.control({ kind: "suspend", agent: AGENT, reason: "" });
+  pass(driver, 900);
+  driver.control({ kind: "resume", agent: AGENT });
+  for (const ms of [200, 799]) pass(driver, ms);
+  expect(lettersIn(driver)).toEqual([]);
+  pass(driver, 201);
+  expect(lettersIn(driver)).toMatchObject([CANCELLED]);
 });
 
 test("reports the outcome only when it is durable", () => {
