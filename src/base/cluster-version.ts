@@ -106,6 +106,8 @@ export const SINCE = {
 
   /** Checkpoint 15. Asks can be tasks for outside programs. */
   tasks: 12,
+  /** The idempotency key of an HTTP call has the time of its turn. */
+  timedCallKeys: 12,
 } as const;
 
 export type ClusterFeature = keyof typeof SINCE;

@@ -45,7 +45,7 @@ export function dumpState(state: PartitionState): Record<string, unknown> {
           rootSeq,
           deadlineMs,
           [rest.receiver, rest.isShielded, rest.cancelsReceiver],
-          request && [startOf(request), request.mayHaveLeft],
+          request && [startOf(request), request.mayHaveLeft, request.turnNowMs],
           rest.task && { ...rest.task, envelope: crc32(rest.task.envelope) },
         ]),
     ),

@@ -26,6 +26,8 @@ export async function fillVersion11(earlier: Node): Promise<(upgraded: Node) => 
     expect(await jobs.cancel("open")).toBe(CancelOutcome.STOPPING);
     await jobs.expectUndone("open", 3);
     (await server.called("hang/paying", 2)).end();
+    const keys = server.calls("hang/paying").map(({ req }) => req.headers["idempotency-key"]);
+    expect(keys).toEqual([expect.any(String), keys[0]]);
     // The actor answers only when its cancelled handler has ended.
     await jobs.notes("paying-lead");
     expect([await jobs.notes("paying"), server.calls("late/paying")]).toEqual([["paid"], []]);

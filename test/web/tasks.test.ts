@@ -9,6 +9,7 @@ import {
   TaskReport,
   TaskReportKind,
 } from "../../src/gen/caxton/v1/task.ts";
+import { Jobs } from "../support/cancelled-jobs.ts";
 import { reservePort } from "../support/ports.ts";
 import { RawProgram } from "../support/raw-program.ts";
 import { aborted, TaskAgent, testTasks } from "../support/task-agent.ts";
@@ -18,7 +19,11 @@ import { KitNode } from "./kit-node.ts";
 
 // Programs find the node again after a restart.
 const port = await reservePort();
-const node = new KitNode(["storage.sizeBytesMax=1073741824", `api.grpc.port=${port}`]);
+const node = new KitNode([
+  "storage.sizeBytesMax=1073741824",
+  `api.grpc.port=${port}`,
+  "egress.allowedAddresses=127.0.0.1",
+]);
 const agent = new TaskAgent(node, "typescript");
 
 const raw = (offer: Partial<ServeTasksRequest>) => new RawProgram(node.server.endpoint, offer);
@@ -120,7 +125,11 @@ describe("a lease", () => {
   test("ends soon after its program has gone, and a task with one attempt does not run again", async () => {
     const gone = raw({ queue: "gone", slots: 2 });
     const [once, retried] = [1, 2].map((attemptsMax) =>
-      agent.run({ queue: "gone", attemptsMax, retryDelayMs: 0 }, `gone${attemptsMax}`),
+      // The whole lease would end after this deadline.
+      agent.run(
+        { queue: "gone", attemptsMax, retryDelayMs: 0, timeoutMs: 30_000 },
+        `gone${attemptsMax}`,
+      ),
     );
     await gone.task(1);
     const { attempts } = agent.serve("gone", () => "second");
@@ -337,12 +346,34 @@ test("an ephemeral actor's tasks have new keys after a restart, and those from i
   expect([await tasksIn("once"), once.attempts.length]).toEqual([[], 1]);
 });
 
-test("a copy of the data gives new tasks other keys than the original has used", async () => {
+test("the dead letter at the end of a grace period names the compensation's task", async () => {
+  const hasty = await otherAgent("hasty", { cancelGraceMs: 100 });
+  await hasty.send({ queue: "charge", undo: "refund" });
+  await until(async () => (await tasksIn("charge")).length === 1);
+  await node.client.cancel(hasty.address("charge"), "charge");
+  const letters = async () =>
+    (await node.client.deadLetters.listDeadLetters({ namespace: "default", agent: "hasty" }))
+      .deadLetters;
+  await expect
+    .poll(letters)
+    .toMatchObject([{ reason: expect.stringContaining("Unfinished: a task in the queue refund") }]);
+});
+
+test("a copy of the data gives new tasks and HTTP calls other keys than the original has used", async () => {
+  const jobs = new Jobs(node, "typescript");
+  await jobs.server.start();
+  onTestFinished(() => jobs.server.stop());
+  await jobs.deploy("job");
   const keyOfNext = async () => {
+    const times = jobs.server.calls("hang/copied").length + 1;
+    const called = jobs.start("ignore copied");
+    const response = await jobs.server.called("hang/copied", times);
+    response.end();
+    await called;
     const { server } = agent.serve("copied", ({ idempotencyKey }) => idempotencyKey);
     const { result } = await agent.run({ queue: "copied" });
     await server.stop();
-    return result;
+    return { task: result, call: response.req.headers["idempotency-key"] };
   };
   const { directory } = node.server;
   const stop = () => (node.client.close(), node.server.kill("SIGTERM"));
@@ -353,7 +384,9 @@ test("a copy of the data gives new tasks other keys than the original has used",
   await stop();
   rmSync(directory, { recursive: true });
   await node.start(`${directory}-copy`);
-  expect(await keyOfNext()).not.toBe(first);
+  const second = await keyOfNext();
+  expect(second.task).not.toBe(first.task);
+  expect(second.call).not.toBe(first.call);
 });
 
 describe("bad input", () => {

@@ -37,6 +37,7 @@ export async function onMessage(message: Message, ctx: Context): Promise<unknown
     await approval.message;
     // From here on, a cancellation could come too late for the database. It takes effect only after `cancelGraceMs`.
     const report = { question: study.question, findings };
+    // A message with the same id files no second report, however late it comes.
     const rules = { attemptsMax: Infinity, idempotencyKey: `${ctx.key}/${message.id}` };
     await ctx.shield(() => ctx.task("archive", report, rules));
     say("filed", { findings });

@@ -66,10 +66,10 @@ export function sendNoMinOf({ restoredAtS = 0 }: Pick<NodeIdentity, "restoredAtS
 }
 
 /**
- * Returns the idempotency key of an HTTP call: its message id, plus the time of the last restore before the call. The id alone may not be unique:
- * if a restored server sends more than SENDS_A_SECOND messages a second, a later restore can reuse its message numbers.
+ * Returns the idempotency key of an HTTP call from before `timedCallKeys`: its message id, plus the time of the last restore before the call.
+ * The id alone may not be unique: if a restored server sends more than SENDS_A_SECOND messages a second, a later restore can reuse its message numbers.
  */
-export function keyOfCall(messageId: string, restoresAtS: readonly number[] = []): string {
+export function keyOfEarlierCall(messageId: string, restoresAtS: readonly number[] = []): string {
   const atS = restoresAtS.findLast((each) => sendNoOf(messageId) >= each * SENDS_A_SECOND);
   return atS === undefined ? messageId : `${messageId}-${atS}`;
 }

@@ -32,6 +32,14 @@ export function writeMessageId(out: Buffer, at: number, prefix: Buffer, sendNo: 
   }
 }
 
+/**
+ * Returns the idempotency key of an HTTP call or a task. The message id alone is not enough: ephemeral actors, restored servers and
+ * copies of the data use ids again, but at other times.
+ */
+export function idempotencyKeyOf(messageId: string, turnNowMs: number): string {
+  return `${messageId}-${Math.floor(turnNowMs)}`;
+}
+
 /** Returns the number in the id of a message that an actor has sent. */
 export function sendNoOf(id: string): number {
   return Number.parseInt(id.slice(PREFIX_BYTES), 16);

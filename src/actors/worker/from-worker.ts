@@ -176,6 +176,8 @@ export interface HttpRequested {
   readonly isPaused: boolean;
   /** Whether the request is not safe to retry and may already have been sent before a crash. */
   readonly mayHaveLeft: boolean;
+  /** See `HttpRequest`. */
+  readonly turnNowMs: number | undefined;
   /** Envelope of the ask. Its content is the request. */
   readonly envelope: Uint8Array;
 }

@@ -270,9 +270,9 @@ export function httpRequested(partition: number, ask: PendingAsk): HttpRequested
   const { number, actor } = ask;
   const { isEphemeral } = actor.agent;
   const revision = actor.revision.id;
-  const { envelope, mayHaveLeft } = ask.request!;
+  const { envelope, mayHaveLeft, turnNowMs } = ask.request!;
   const isPaused = unavailabilityOf(actor.agent, actor) !== undefined;
-  const request = { revision, isEphemeral, isPaused, envelope, mayHaveLeft };
+  const request = { revision, isEphemeral, isPaused, envelope, mayHaveLeft, turnNowMs };
   return {
     kind: "http-request",
     partition,

@@ -17,6 +17,7 @@ import {
   OUTCOME_REPLY,
   PHASE_BACKOFF,
   PHASE_QUARANTINED,
+  REQUEST_HAS_TIME,
   REQUEST_IS_SHORT,
   REQUEST_MAY_HAVE_LEFT,
 } from "./checkpoint-writer.ts";
@@ -271,6 +272,7 @@ class CheckpointReader {
         mayHaveLeft: (flags & REQUEST_MAY_HAVE_LEFT) !== 0,
         isShort: (flags & REQUEST_IS_SHORT) !== 0,
         envelope: Buffer.from(reader.block()),
+        turnNowMs: (flags & REQUEST_HAS_TIME) === 0 ? undefined : reader.f64(),
       };
     };
     const request = this.version < 5 ? undefined : reader.option(readRequest);

@@ -43,6 +43,7 @@ export const PHASE_QUARANTINED = 2;
 
 export const REQUEST_MAY_HAVE_LEFT = 1;
 export const REQUEST_IS_SHORT = 2;
+export const REQUEST_HAS_TIME = 4;
 
 const OUTCOME_NONE = 0;
 export const OUTCOME_REPLY = 1;
@@ -145,9 +146,14 @@ class CheckpointWriter {
         writer.u32(actorIndex.get(ask.actor)!);
         writer.f64(ask.rootSeq);
         writer.f64(ask.deadlineMs);
-        writer.option(ask.request, ({ envelope, isShort, mayHaveLeft }) => {
-          writer.u8((mayHaveLeft ? REQUEST_MAY_HAVE_LEFT : 0) | (isShort ? REQUEST_IS_SHORT : 0));
+        writer.option(ask.request, ({ envelope, isShort, mayHaveLeft, turnNowMs }) => {
+          writer.u8(
+            (mayHaveLeft ? REQUEST_MAY_HAVE_LEFT : 0) |
+              (isShort ? REQUEST_IS_SHORT : 0) |
+              (turnNowMs === undefined ? 0 : REQUEST_HAS_TIME),
+          );
           writer.constantBlock(envelope);
+          if (turnNowMs !== undefined) writer.f64(turnNowMs);
         });
         if (this.has("cancellation")) writeAskCancellation(writer, ask);
         if (this.has("tasks")) writer.option(ask.task, (task) => writeTask(writer, task));

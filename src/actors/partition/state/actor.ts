@@ -174,6 +174,8 @@ export interface HttpRequest {
    * the control entry `http-leaving`.
    */
   mayHaveLeft: boolean;
+  /** Time of its turn on the agents' clock, for its idempotency key. Undefined if the cluster version was too old for that. */
+  readonly turnNowMs: number | undefined;
 }
 
 /** Location of an actor's image. */

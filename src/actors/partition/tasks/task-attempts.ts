@@ -4,7 +4,7 @@
  * Owns their leases. Renewals are not logged, so each lease begins again when the partition is opened.
  * 1. Only a report with the lease of the running attempt counts, and only the first final one.
  * 2. Progress and final reports are answered when they are durable.
- * 3. Time in which the node stands still does not count against a lease.
+ * 3. Time in which the node is frozen does not count against a lease.
  */
 import type { AttemptEnd, TaskContent } from "../../contract/queues.ts";
 import { asBuffer } from "../../../base/bytes.ts";
@@ -23,7 +23,7 @@ import { recordAttempt } from "./task-spans.ts";
 const INHERITED_LEASE_MS_MIN = 30_000;
 /** Least time between two passes over the running attempts. */
 const SWEEP_MS = 100;
-/** Longest time between two such passes. A pass that is this late shows that the node was paused. */
+/** Longest time between two such passes. A pass that is this late shows that the node was frozen. */
 const WATCH_MS = 250;
 /** Space for an entry with a shortened error, in which JSON may escape each character. */
 const ENTRY_BYTES = 3 * SMALL_ENTRY_BYTES;
@@ -205,7 +205,7 @@ export class TaskAttempts {
   }
 }
 
-/** A lease that was renewed since the pause gains nothing. */
+/** A lease that was renewed since the freeze gains nothing. */
 function extendLease(queued: QueuedTask, byMs: number, nowMs: number): void {
   const wholeMs = Math.max(queued.leaseUntilMs, nowMs + queued.task.attempt!.leaseMs);
   queued.leaseUntilMs = Math.min(queued.leaseUntilMs + byMs, wholeMs);

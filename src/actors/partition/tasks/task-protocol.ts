@@ -21,7 +21,7 @@ export interface TaskClaim extends OfQueue, Claim {
   readonly leaseMs: number;
 }
 
-/** What is known of a task outside its partition. */
+/** The facts of a task that programs and operators get. */
 export interface TaskFacts {
   readonly idempotencyKey: string;
   readonly failures: number;

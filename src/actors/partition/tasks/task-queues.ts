@@ -38,8 +38,8 @@ import { TaskPolls } from "./task-polls.ts";
 const CLAIM_BYTES = 1024 * 1024;
 /** Space for the number of an ask in an entry. */
 const ASK_BYTES = 20;
-/** Codes from which an agent may conclude that its task had no effect. */
-const WITHOUT_EFFECT: ReadonlySet<ErrorCode> = new Set(["ASK_TIMEOUT", "TASK_FAILED"]);
+/** Codes that tell the agent that no attempt has succeeded or was cut off. */
+const CERTAIN_FAILURES: ReadonlySet<ErrorCode> = new Set(["ASK_TIMEOUT", "TASK_FAILED"]);
 const NOT_LOGGED = "the task may have run: its agent became ephemeral, and the node was restarted";
 
 export class TaskQueues {
@@ -246,7 +246,7 @@ export class TaskQueues {
     if (!this.#isOpen(ask)) return;
     const restore = this.#host.ports.afterRestore();
     const isInDoubt =
-      WITHOUT_EFFECT.has(code) && restore !== undefined && isOldCall(restore, task.envelope);
+      CERTAIN_FAILURES.has(code) && restore !== undefined && isOldCall(restore, task.envelope);
     const doubt = isInDoubt ? "may have run before the server was restored, and " : "";
     const text = `the task in the queue ${queueNameOf(task.envelope)} ${doubt}${reason}`;
     this.#host.mail.failures.failAsk(

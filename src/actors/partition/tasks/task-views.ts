@@ -1,6 +1,7 @@
 /** Describes a partition's tasks and queues, for programs and operators. */
 import type { QueueInfo } from "../../contract/queues.ts";
 import { idOf } from "../../message/envelope.ts";
+import { idempotencyKeyOf } from "../../message/message-id.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import type { ClaimedTask, ListedTask, ProgramAttempts, TaskFacts } from "./task-protocol.ts";
 import type { QueuedTask } from "./task-queue.ts";
@@ -8,8 +9,7 @@ import { attemptTraceparent } from "./task-spans.ts";
 
 function factsOf({ task, rules }: QueuedTask): TaskFacts {
   const { envelope, turnNowMs, failures, progress } = task;
-  // Ephemeral actors and copies of the data use message ids again, but at other times.
-  const { idempotencyKey = `${idOf(envelope)}-${Math.floor(turnNowMs)}` } = rules;
+  const { idempotencyKey = idempotencyKeyOf(idOf(envelope), turnNowMs) } = rules;
   return { idempotencyKey, failures: failures?.count ?? 0, progress };
 }
 

@@ -163,7 +163,8 @@ function applyAsk(
   if (service === "http") {
     const copy = wholeCopyOf(state, bytes, envelope);
     const isShort = bytes[at + EFFECT_AT_KIND] === EFFECT_SHORT_REQUEST;
-    const request = { envelope: copy, isShort, mayHaveLeft: false };
+    const turnNowMs = supports(state.clusterVersion, "timedCallKeys") ? nowMs : undefined;
+    const request = { envelope: copy, isShort, mayHaveLeft: false, turnNowMs };
     const call = state.addAsk(number, actor, rootSeq, deadlineMs, request);
     setCancellation(call, state.clusterVersion, copy, 0, false);
     router.request(call);

@@ -14,7 +14,7 @@
 import { randomUUID } from "node:crypto";
 import { asCaxtonError, type ErrorCode } from "../../../base/errors.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
-import { envelopeParts, senderOf } from "../../message/envelope.ts";
+import { envelopeParts, idOf, senderOf } from "../../message/envelope.ts";
 import type { HttpResult } from "../../partition/mail/http-mail.ts";
 import { traceOf } from "../../partition/turns/message-trace.ts";
 import { asBuffer } from "../../../base/bytes.ts";
@@ -24,8 +24,9 @@ import { CallSpan } from "../../egress/call-span.ts";
 import type { CallPermit, HttpGateway } from "../../egress/http-gateway.ts";
 import type { SentByOldServer } from "../../egress/unknown-outcome.ts";
 import type { WorkerPool } from "../worker-pool.ts";
-import { keyOfCall } from "../../log/node-identity.ts";
+import { keyOfEarlierCall } from "../../log/node-identity.ts";
 import { factsOf } from "../../message/http-failure.ts";
+import { idempotencyKeyOf } from "../../message/message-id.ts";
 import { type AfterRestore, isFromBefore, isMarkedAsOld } from "../../message/old-work.ts";
 
 export interface HttpRequestsOptions {
@@ -138,7 +139,7 @@ export class HttpRequests {
     const { partition, ask, mayHaveLeft } = message;
     const { signal } = request.abort;
     const envelope = asBuffer(message.envelope);
-    const { id, sender, content, end } = envelopeParts(envelope, 0);
+    const { content, end } = envelopeParts(envelope, 0);
     const { manifest } = this.#options.revision(message.revision);
     const trace =
       this.#options.isTracing === true
@@ -147,10 +148,7 @@ export class HttpRequests {
     let cancelled: number | undefined;
     try {
       const response = await this.#options.gateway.call({
-        // The id is the idempotency key. An ephemeral actor gets a random one, because its message ids are not logged and are reused after a crash.
-        id: request.isEphemeral
-          ? randomUUID()
-          : keyOfCall(envelope.toString("latin1", id, sender), this.#options.restoresAtS),
+        id: this.#idempotencyKey(message),
         agent: `${manifest.namespace}/${manifest.name}`,
         permit: () => request.permit,
         request: envelope.subarray(content, end),
@@ -185,6 +183,14 @@ export class HttpRequests {
         : { kind: "failed", code, reason, facts: factsOf(thrown) };
     }
     if (this.#open.get(keyOf(message)) === request) this.#respond(partition, ask, request.result);
+  }
+
+  #idempotencyKey({ envelope, isEphemeral, turnNowMs }: HttpRequested): string {
+    // The calls of an ephemeral actor are not repeated after a crash, but its message ids are.
+    if (isEphemeral) return randomUUID();
+    const id = idOf(asBuffer(envelope));
+    if (turnNowMs === undefined) return keyOfEarlierCall(id, this.#options.restoresAtS);
+    return idempotencyKeyOf(id, turnNowMs);
   }
 
   /** Aborts the request number `ask` if it belongs to the same actor. Does so at once, so that a request that is still waiting is never sent. */

@@ -110,7 +110,12 @@ function stateWithEverything(): PartitionState {
     payload,
   });
   state.addAsk(2 ** 32 + 1, actor, 70, 1_700_000_030_000);
-  const request = { envelope: Buffer.from("a request"), isShort: true, mayHaveLeft: true };
+  const request = {
+    envelope: Buffer.from("a request"),
+    isShort: true,
+    mayHaveLeft: true,
+    turnNowMs: undefined,
+  };
   state.addAsk(2 ** 32 + 2, actor, 70, Infinity, request);
   const held = state.actors.create("default/agent/h", hashAddressText("default/agent/h"), share);
   held.phase = { kind: "quarantined", code: "REPLAY_DIVERGED", reason: "anders" };
