@@ -1,5 +1,5 @@
 /** Runs tasks in outside programs (see src/actors/message/task-headers.ts). */
-import type { Content, Message, TaskOptions } from "caxton";
+import type { Content, Message, MessageOptions, TaskOptions } from "caxton";
 import { REQUEST } from "../../../src/actors/message/envelope-codes.ts";
 import {
   PROGRESS_ADDRESS,
@@ -11,20 +11,31 @@ import { isShielded } from "./cancellation.ts";
 import { draftOf } from "./draft.ts";
 import { ask, endAsk, type Handler, SHIELDED } from "./handlers.ts";
 
+const RULES = Object.keys(TASK_HEADERS) as (keyof typeof TASK_HEADERS)[];
+
+/** Returns undefined for most tasks, because even empty options are costly to encode in the interpreter. */
+function messageOptionsOf(
+  options: TaskOptions,
+  given: Record<string, string> | undefined,
+): MessageOptions | undefined {
+  let headers = given;
+  for (let i = 0; i < RULES.length; i++) {
+    const value = options[RULES[i]!];
+    if (value !== undefined) headers = { ...headers, [TASK_HEADERS[RULES[i]!]]: String(value) };
+  }
+  const { contentType } = options;
+  return (headers ?? contentType) === undefined ? undefined : { contentType, headers };
+}
+
 export function runTask(
   handler: Handler,
   queue: string,
   input: Content,
   options: TaskOptions,
 ): Promise<Message> {
-  const { contentType, timeoutMs, signal, onProgress } = options;
+  const { timeoutMs, signal, onProgress } = options;
   const shield = isShielded() ? SHIELDED : undefined;
-  const headers: Record<string, string> = { ...shield?.headers };
-  for (const [name, header] of Object.entries(TASK_HEADERS)) {
-    const value = options[name as keyof typeof TASK_HEADERS];
-    if (value !== undefined) headers[header] = String(value);
-  }
-  const draft = draftOf(input, REQUEST, { contentType, headers });
+  const draft = draftOf(input, REQUEST, messageOptionsOf(options, shield?.headers));
   // A timeout that is not a number counts as 0, as in setTimeout.
   const given: unknown = timeoutMs ?? Infinity;
   const task = ask(handler, TASK_ADDRESS + queue, draft, Number(given) || 0, signal);
