@@ -69,9 +69,23 @@ export function viewedBytes({ buffer, byteOffset, byteLength }: ArrayBufferView)
 
 /** Like JSON.stringify, but keeps maps, sets and errors, and throws instead of losing data. */
 export function jsonOf(value: unknown): string {
-  const json = JSON.stringify(formOf(value)) as string | undefined;
+  const json = JSON.stringify(isFlat(value) ? value : formOf(value)) as string | undefined;
   if (json === undefined) throw refusal(nameOf(value), "Send a text, bytes or a value of JSON.");
   return json;
+}
+
+/** Whether the value is a scalar, or a plain object of scalars. In an interpreter, the walk would take longer for them than JSON.stringify. */
+function isFlat(value: unknown): boolean {
+  if (typeof value !== "object" || value === null) return isScalar(value);
+  if (getPrototypeOf(value) !== PLAIN) return false;
+  for (const key in value) if (!isScalar((value as Fields)[key])) return false;
+  return !("toJSON" in value);
+}
+
+/** The difference is NaN for a number that is not finite. */
+function isScalar(value: unknown): boolean {
+  if (typeof value === "number") return value - value === 0;
+  return typeof value === "string" || typeof value === "boolean" || value === null;
 }
 
 export function refusal(what: string, hint: string): TypeError {
@@ -116,7 +130,7 @@ function formOf(content: unknown): unknown {
       let item: unknown;
       for (; at < length; at++) {
         item = source[keys === undefined ? at : keys[at]!];
-        // Skips most values without a call. The difference is NaN for a number that is not finite.
+        // `isScalar`, without the cost of a call for each value.
         if (typeof item === "string" || (typeof item === "number" && item - item === 0)) continue;
         if (item !== null && typeof item !== "boolean") break;
       }

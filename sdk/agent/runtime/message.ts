@@ -26,6 +26,7 @@ import { host } from "./host.ts";
 
 const HEADER_BYTES = 32;
 const AT_CONTENT_BYTES = 20;
+const AT_CORRELATION = 24;
 /** More than a message has before its content: 64 KiB of fields, its id and its addresses. */
 export const ENVELOPE_BYTES_MAX = 72 * 1024;
 
@@ -65,8 +66,11 @@ export class IncomingMessage implements Message {
 
   /** Number of the ask that a reply answers, of the timer that fired, or of the handler that was cancelled. */
   get correlation(): number {
-    const { view } = this.layout;
-    return view.getUint32(24, true) + view.getUint32(28, true) * 4294967296;
+    // Like `content`, it does not need the layout.
+    let value = 0;
+    for (let at = AT_CORRELATION + 7; at >= AT_CORRELATION; at--)
+      value = value * 256 + this.bytes[at]!;
+    return value;
   }
 
   get content(): Uint8Array {
