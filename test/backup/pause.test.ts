@@ -134,6 +134,21 @@ async function startRestored(
   return start(name);
 }
 
+/** Restarts the node as if its data were restored to this moment. */
+async function pretendRestore(node: AgentKernel): Promise<void> {
+  const { records } = node.storage;
+  const identity = JSON.parse(
+    Buffer.from((await records.get("node/identity"))!.value).toString(),
+  ) as object;
+  const restored = { restoredToMs: Date.now(), restoredAtS: Math.floor(Date.now() / 1000) + 1 };
+  await records.put(
+    "node/identity",
+    Buffer.from(JSON.stringify({ ...identity, ...restored })),
+    null,
+  );
+  await node.restart();
+}
+
 test("a restored server waits for the operator, and repeats no call that the service could not recognise", async () => {
   const first = await start("first");
   const manifest = {
@@ -226,6 +241,38 @@ test("a restored server waits for the operator, and repeats no call that the ser
   await expect.poll(() => outcomes(unpaused, ["end"]), POLL).toEqual({ end: "OUTCOME_UNKNOWN" });
   expect(keysOf("/mail/open")).toEqual([]);
 }, 180_000);
+
+test("the compensation of a handler from before the restore is old work", async () => {
+  const node = await AgentKernel.start(SETS);
+  onTestFinished(() => node.stop());
+  const source = `
+    let outcome = "";
+    export async function onMessage({ text }, ctx) {
+      if (text === "outcome") return outcome;
+      try { await ctx.sleep(1e9); } finally {
+        outcome = await fetch("${url}/charge/release", { method: "POST" }).then(({ status }) => String(status), ({ code }) => code);
+      }
+    }`;
+  await node.deploy("holds", source, spec());
+  const begin = async (key: string): Promise<void> => {
+    const receiver = `default/holds/${key}`;
+    await node.kernel.messages.send({ receiver, id: "job", content: Buffer.from("hold") });
+    await expect
+      .poll(() => node.kernel.actors.get(receiver), POLL)
+      .toMatchObject({ status: "open" });
+  };
+  await begin("old");
+  await pretendRestore(node);
+  await begin("new");
+  for (const [key, outcome] of [
+    ["old", "OUTCOME_UNKNOWN"],
+    ["new", "200"],
+  ]) {
+    await node.kernel.messages.cancel({ receiver: `default/holds/${key}`, id: "job" });
+    await expect.poll(() => node.ask(`holds/${key}`, "outcome"), POLL).toBe(outcome);
+  }
+  expect(keysOf("/charge/release")).toHaveLength(1);
+});
 
 test("the retry of a dead letter from before the restore is old work", async () => {
   const old = await start("with-letter");
@@ -360,13 +407,7 @@ test("old work stays old behind a lock of new work, and when its timers are set 
   const holders = ["call", "sleep", "message"];
   const actors = [...holders.map((key) => `locks/${key}`), "locks/reverted", "timers/imported"];
   for (const actor of actors) await node.ask(actor, "order");
-  const { value } = (await node.storage.records.get("node/identity"))!;
-  const restored = { restoredToMs: Date.now(), restoredAtS: Math.floor(Date.now() / 1000) + 1 };
-  await put("node/identity", {
-    ...(JSON.parse(Buffer.from(value).toString()) as object),
-    ...restored,
-  });
-  await node.restart();
+  await pretendRestore(node);
 
   const expectRefusal = async (actor: string): Promise<void> => {
     await expect.poll(() => node.ask(actor, "outcomes"), POLL).not.toBe("");

@@ -4,6 +4,7 @@
  * 1. if it ends an ask or a timer of new work that was pending during an old or mixed turn of the same actor, or
  * 2. while an old handler is open without an ask or a timer of its own, and so waits for something in the actor's memory.
  */
+import { isCancellationNotice } from "../message/cancellation.ts";
 import { FLAG_CANCEL, FLAG_FAILURE, FLAG_REPLY, FLAG_TIMER } from "../message/envelope-codes.ts";
 import type { Actor } from "./state/actor.ts";
 import { correlationOf, type PendingMessage } from "./state/pending-message.ts";
@@ -81,8 +82,8 @@ export class MixedWork {
   }
 
   #endsMixed(actor: Actor, message: PendingMessage): boolean {
-    // A cancel message rejects the waits of handlers or sets the timers of `importTimers`, without saying which ones. So any mixed wait or old handler counts.
-    if ((message.flags & FLAG_CANCEL) !== 0)
+    // A cancel message or a notice rejects waits, or sets the timers of `importTimers`, without saying which ones. So any mixed wait or old handler counts.
+    if ((message.flags & FLAG_CANCEL) !== 0 || isCancellationNotice(message.bytes, message.offset))
       return this.#mixed.of(actor).size + this.#handlers.of(actor).size > 0;
     const wait = waitOf(message);
     return wait !== undefined && this.ended(actor, wait);

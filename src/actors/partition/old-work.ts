@@ -8,6 +8,7 @@
  */
 import { uint32At } from "../../base/bytes.ts";
 import { scheduledAtMs } from "../agent/scheduled-message.ts";
+import { isCancellationNotice } from "../message/cancellation.ts";
 import {
   EFFECT_ASK,
   EFFECT_ASK_HEADER_BYTES,
@@ -232,8 +233,12 @@ export class OldWork {
   }
 
   #isOld(restore: AfterRestore, actor: Actor, message: PendingMessage): boolean {
-    const { seq, flags, bytes, offset } = message;
+    const { flags, bytes, offset, rootSeq } = message;
     const stoppedAtMs = restore.resumed?.stoppedAtMs ?? Infinity;
+    // The old server may have run the handler's `finally` blocks, with or without a cancellation.
+    const root = isCancellationNotice(bytes, offset) && actor.handlers.get(rootSeq)?.root;
+    if (root && this.#isOldMessage(restore, { ...root, bytes: root.envelope, offset: 0 }))
+      return true;
     const correlation = correlationOf(message);
     if ((flags & FLAG_TIMER) !== 0) {
       const timers = this.#timers.get(actor);
@@ -245,12 +250,19 @@ export class OldWork {
       this.#asks.delete(Number(correlation));
       if (isCall === true || (isCall === false && (flags & FLAG_FAILURE) !== 0)) return true;
     }
+    return this.#isOldMessage(restore, message);
+  }
+
+  #isOldMessage(
+    restore: AfterRestore,
+    { seq, flags, bytes, offset }: Pick<PendingMessage, "seq" | "flags" | "bytes" | "offset">,
+  ): boolean {
     if (this.#wasWaiting(seq) || isMarkedAsOld(bytes, offset)) return true;
     if ((flags & FLAG_CLIENT) !== 0)
       return findHeader(bytes, offset, OLD_WORK_HEADER) !== undefined;
     const plannedMs = scheduledAtMs(bytes, offset);
     // A message sent before the restore is old even if it was not waiting here, because it may have been in flight from another partition.
     if (plannedMs === undefined) return isFromBefore(restore, bytes, offset);
-    return restore.resumed !== undefined && plannedMs <= stoppedAtMs;
+    return restore.resumed !== undefined && plannedMs <= restore.resumed.stoppedAtMs;
   }
 }
