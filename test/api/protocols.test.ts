@@ -226,6 +226,23 @@ test.each(["auto", "legacy"] as const)(
   },
 );
 
+test("a notification that overtakes its call cancels it", async () => {
+  const post = (message: object) =>
+    fetch(`http://127.0.0.1:${node.restPort}/mcp`, {
+      method: "POST",
+      headers: {
+        "content-type": "application/json",
+        accept: "application/json, text/event-stream",
+        "mcp-session-id": "overtaken",
+      },
+      body: JSON.stringify({ jsonrpc: "2.0", ...message }),
+    });
+  await post({ method: "notifications/cancelled", params: { requestId: 1 } });
+  const params = { name: "shop_order", arguments: { customer: "overtaken", item: "slow" } };
+  const response = await post({ id: 1, method: "tools/call", params });
+  expect(await response.text()).toContain("MESSAGE_CANCELLED");
+});
+
 test.each(["auto", "legacy"] as const)(
   "a call with an id outlives its client, and a retry gets its result (%s)",
   async (mode) => {

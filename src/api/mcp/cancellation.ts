@@ -2,17 +2,23 @@
  * Learns that a client of MCP has cancelled a call. Since version 2026-07-28, the client closes the connection. Earlier clients send a
  * notification with the id of their request, which is unique only in their session.
  *
- * Owns the calls of earlier clients that are in flight on this node.
+ * Owns the calls of earlier clients that are in flight on this node, and the notifications that have come before their calls.
  */
+import { LruCache } from "../../base/collections/lru-cache.ts";
 import { ensureError } from "../../base/errors.ts";
 import type { RpcExchange } from "../json-rpc/json-rpc.ts";
 
 export const SESSION_HEADER = "mcp-session-id";
+/** Enough for about 20,000 keys. */
+const AHEAD_LENGTH_MAX = 1_000_000;
+const KEY_LENGTH_MAX = 1000;
 
 /** Calls `cancel` if the client cancels, until the returned function is called. */
 export type WatchCancellation = (cancel: () => Promise<unknown>) => () => void;
 
 const calls = new Map<string, () => void>();
+/** A notification can overtake a long request, and a session never uses an id again. */
+const ahead = new LruCache<string, true>(AHEAD_LENGTH_MAX);
 
 /** The key includes the caller's name, so that a session's id is of no use to another caller. */
 function keyOf({ call, request }: RpcExchange, requestId: unknown): string | undefined {
@@ -42,7 +48,9 @@ export function byNotification(exchange: RpcExchange, requestId: unknown): Watch
   return (cancel) => {
     const key = keyOf(exchange, requestId);
     if (key === undefined) return () => undefined;
-    calls.set(key, loggingFailure(exchange, cancel));
+    const listener = loggingFailure(exchange, cancel);
+    if (ahead.get(key)) listener();
+    else calls.set(key, listener);
     return () => calls.delete(key);
   };
 }
@@ -50,5 +58,8 @@ export function byNotification(exchange: RpcExchange, requestId: unknown): Watch
 /** Handles `notifications/cancelled`. The protocol has no answer for a call that is unknown or has ended. */
 export function notifyCancelled(exchange: RpcExchange, requestId: unknown): void {
   const key = keyOf(exchange, requestId);
-  if (key !== undefined) calls.get(key)?.();
+  if (key === undefined) return;
+  const listener = calls.get(key);
+  if (listener !== undefined) listener();
+  else if (key.length <= KEY_LENGTH_MAX) ahead.set(key, true, key.length);
 }
