@@ -1,5 +1,5 @@
 /** Bodies of requests that are larger than the agent's limit for a message. */
-import { createHash, createHmac, randomBytes } from "node:crypto";
+import { createHash, createHmac, randomBytes, randomUUID } from "node:crypto";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { fixture as compiled } from "../agents/modules.ts";
 import { until } from "../support/until.ts";
@@ -38,7 +38,7 @@ const SPEC = {
     { ...LARGE, path: "/token", users: true, idHeader: "x-id" },
     { ...LARGE, ...ANY_ROUTE, path: "/hasty", timeoutMs: 200 },
     { ...LARGE, ...ANY_ROUTE, path: "/huge", bodyBytesMax: 100 * MB },
-    { ...LARGE, ...ANY_ROUTE },
+    { ...LARGE, ...ANY_ROUTE, cancellable: true },
   ],
 };
 let warnings: readonly { at: string; message: string; hint: string }[];
@@ -164,6 +164,27 @@ test("drops a request whose actor is too busy to take the body", async () => {
   await resume("busy");
   await waiting;
   expect(await (await post("/any", "busy", "")).json()).toMatchObject({ handled: 2 });
+});
+
+test("cancels a request whose body waits for a busy actor, or behind another body", async () => {
+  const waiting = post("/wait", "stopped", "");
+  await until(async () => (await state("stopped", "path")) !== undefined);
+  const [first, second] = [randomUUID(), randomUUID()];
+  const upload = (id: string) =>
+    post("/any", "stopped", Buffer.alloc(MB), { "caxton-request-id": id });
+  const cancel = async (id: string) =>
+    (await post("/any", "stopped", "", { "caxton-cancel-request": id })).json();
+  const actor = () => node.client.actors.getActor({ address: "default/big/stopped" });
+  const responses = [upload(first)];
+  await until(async () => (await actor()).actor!.mailboxMessages === 1);
+  responses.push(upload(second));
+  await expect.poll(() => cancel(second)).toEqual({ outcome: "removed" });
+  expect(await cancel(first)).toEqual({ outcome: "removed" });
+  for (const response of await Promise.all(responses))
+    expect(await response.json()).toMatchObject({ code: "MESSAGE_CANCELLED" });
+  await resume("stopped");
+  await waiting;
+  expect(await (await post("/any", "stopped", "")).json()).toMatchObject({ handled: 2 });
 });
 
 test("counts the bodies that wait for their actor against receivingBytesMax", async () => {

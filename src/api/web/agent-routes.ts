@@ -53,7 +53,7 @@ export class AgentRoutes {
       return api.pipeline.refuse(access, admitted.call, error);
     });
     const call = routeCallOf(api, admitted, body);
-    const answer = await (cancelRequest(api, target.route, call) ??
+    const answer = await (cancelRequest(api, target.route, call, this.#asker.bodies) ??
       this.#asker.answer(target, call));
     return request.method === "HEAD" && "body" in answer ? answerToHead(answer) : answer;
   }

@@ -46,13 +46,13 @@ interface Exchange extends RouteCall {
 export class RouteAsker {
   readonly #api: ApiContext;
   readonly #counts = new RequestCounts();
-  readonly #bodies: LargeBodies;
+  readonly bodies: LargeBodies;
   /** Never becomes false again. */
   #hasStreams = false;
 
   constructor(api: ApiContext) {
     this.#api = api;
-    this.#bodies = new LargeBodies(api);
+    this.bodies = new LargeBodies(api);
   }
 
   /** Resolves with the reply to a request that can't be answered with a stream. */
@@ -95,7 +95,7 @@ export class RouteAsker {
     try {
       return await pipeline.run(routeCall.access, routeCall.call, async () => {
         release = this.#counts.take(target);
-        const answer = await this.#bodies.send(target, routeCall.message, (message) => {
+        const answer = await this.bodies.send(target, routeCall.message, (message) => {
           exchange.message = message;
           return openCalls.untilStopped(withTimeout(route.timeoutMs, work(exchange)));
         });

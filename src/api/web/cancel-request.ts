@@ -4,6 +4,7 @@ import { REQUEST_ID_HEADER } from "../../actors/message/index.ts";
 import type { ApiContext } from "../request.ts";
 import { refusal } from "../service/validate.ts";
 import type { RouteCall } from "./admit-to-route.ts";
+import type { LargeBodies } from "./large-bodies.ts";
 import type { AgentAnswer } from "./response-head.ts";
 
 const CANCEL_HEADER = "caxton-cancel-request";
@@ -14,30 +15,29 @@ const ID = /^[\w.-]{16,128}$/;
 export function cancelRequest(
   api: ApiContext,
   { cancellable }: HttpRoute,
-  { access, call, message: { receiver, client, headers } }: RouteCall,
+  { access, call, message }: RouteCall,
+  bodies: LargeBodies,
 ): Promise<AgentAnswer> | undefined {
+  const { receiver, client, headers } = message;
   const id = headers?.[CANCEL_HEADER];
   if (cancellable !== true) {
     if (id === undefined) return undefined;
-    const message = "needs a route with cancellable: true in the agent's manifest";
-    throw refusal({ at: `header ${CANCEL_HEADER}`, message });
+    const need = "needs a route with cancellable: true in the agent's manifest";
+    throw refusal({ at: `header ${CANCEL_HEADER}`, message: need });
   }
   for (const name of [REQUEST_ID_HEADER, CANCEL_HEADER]) {
     const given = headers?.[name];
     if (given === undefined || ID.test(given)) continue;
-    const message = "must be 16 to 128 letters, digits, dots, hyphens or underscores";
-    throw refusal({ at: `header ${name}`, message });
+    const rule = "must be 16 to 128 letters, digits, dots, hyphens or underscores";
+    throw refusal({ at: `header ${name}`, message: rule });
   }
   if (id === undefined) return undefined;
   // Neither a rate limit nor requestsMax may keep a caller from stopping its work.
   return api.pipeline.run({ ...access, isUnmetered: true }, call, async () => {
-    const cancelling = api.kernel.messages.cancel({
-      receiver,
-      id,
-      sender: client,
-      isOfRoute: true,
-    });
-    const outcome = await api.openCalls.untilStopped(cancelling);
+    const input = { receiver, id, sender: client, isOfRoute: true };
+    const outcome = bodies.cancel(message, id)
+      ? "removed"
+      : await api.openCalls.untilStopped(api.kernel.messages.cancel(input));
     return {
       status: 200,
       headers: { "content-type": "application/json", "cache-control": "no-store" },

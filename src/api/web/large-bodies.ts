@@ -4,6 +4,7 @@
  * Owns a queue of such requests for each actor.
  * 1. An actor gets one large body at a time from this node, because the bodies share its memory.
  * 2. A body counts against limits.receivingBytesMax until its actor has it.
+ * 3. The parts have the id of their request, so a cancellation at any node that removes a waiting part ends the upload.
  */
 import { hash, randomUUID } from "node:crypto";
 import type { AskInput } from "../../actors/contract/index.ts";
@@ -16,6 +17,7 @@ import {
   NO_BODY,
   PART_BYTES_DEFAULT,
   PART_BYTES_HEADER,
+  REQUEST_ID_HEADER,
 } from "../../actors/message/index.ts";
 import { requestIdOf } from "../../actors/partition/index.ts";
 import { SINCE, supports } from "../../base/cluster-version.ts";
@@ -60,8 +62,30 @@ export class LargeBodies {
   /** Resolves when the last request in an actor's queue is answered, by the actor's address. */
   readonly #queues = new Map<string, Promise<unknown>>();
 
+  /** The uploads whose requests are not sent yet. */
+  readonly #uploads = new Set<Upload>();
+
   constructor(api: ApiContext) {
     this.#api = api;
+  }
+
+  /** Ends the upload of a request with this id. Returns false if this node has none. */
+  cancel({ receiver, client }: AskInput, id: string): boolean {
+    const upload = this.#uploads
+      .values()
+      .find(
+        ({ request }) =>
+          request.receiver === receiver &&
+          request.client === client &&
+          request.headers?.[REQUEST_ID_HEADER] === id,
+      );
+    upload?.cancellation.abort(
+      new CaxtonError(
+        "MESSAGE_CANCELLED",
+        "The request was cancelled before its actor had the body.",
+      ),
+    );
+    return upload !== undefined && this.#uploads.delete(upload);
   }
 
   /** Calls `ask` with a message that fits. If this rejects before that call, the agent has seen nothing of the request. */
@@ -89,7 +113,12 @@ export class LargeBodies {
   ): Promise<T> {
     const upload = new Upload(this.#api, target, message);
     try {
-      await this.#api.openCalls.untilStopped(upload.run(before));
+      this.#uploads.add(upload);
+      await this.#api.openCalls
+        .untilStopped(upload.run(before))
+        .finally(() => this.#uploads.delete(upload));
+      // The cancellation may have come after the last part.
+      upload.cancellation.signal.throwIfAborted();
       const content = hash("sha256", message.content, "buffer");
       release(message.content);
       const headers = { ...message.headers, [BODY_ID_HEADER]: upload.id };
@@ -104,21 +133,25 @@ class Upload {
   readonly id = randomUUID();
   readonly #api: ApiContext;
   readonly #target: RouteTarget;
-  readonly #request: AskInput;
+  readonly request: AskInput;
+  readonly cancellation = new AbortController();
   /** True if the actor may have parts. */
   #hasBegun = false;
 
   constructor(api: ApiContext, target: RouteTarget, request: AskInput) {
     this.#api = api;
     this.#target = target;
-    this.#request = request;
+    this.request = request;
   }
 
   /** Resolves when the actor has the whole body. Begins after `before`. */
   async run(before: Promise<unknown> | undefined): Promise<void> {
     const { agent, route } = this.#target;
-    const { length } = this.#request.content;
+    const { length } = this.request.content;
     const ended = Promise.withResolvers<never>();
+    this.cancellation.signal.addEventListener("abort", () =>
+      ended.reject(this.cancellation.signal.reason),
+    );
     const counted = this.#api.receiving.begin(ended.reject);
     const timer = setTimeout(() => {
       const text = `${agent} did not take the body within ${route.timeoutMs} ms, and has not got the request.`;
@@ -144,8 +177,13 @@ class Upload {
   /** Resolves with the offset of the next part. */
   async #sendPart(at: number): Promise<number> {
     const { agent, route, partBytes } = this.#target;
-    const { content } = this.#request;
-    const part = this.#part(at, content.subarray(at, at + partBytes));
+    const { content, headers } = this.request;
+    const id = headers?.[REQUEST_ID_HEADER];
+    const part = this.#part(
+      at,
+      content.subarray(at, at + partBytes),
+      id === undefined ? {} : { [REQUEST_ID_HEADER]: id },
+    );
     this.#hasBegun = true;
     const { reply } = await this.#api.kernel.messages.ask({
       ...part,
@@ -162,12 +200,13 @@ class Upload {
     throw new CaxtonError("MESSAGE_TOO_LARGE", text);
   }
 
-  #part(at: number, content: Uint8Array): AskInput {
-    const { receiver, client } = this.#request;
+  #part(at: number, content: Uint8Array, more: AskInput["headers"] = {}): AskInput {
+    const { receiver, client } = this.request;
     const headers = {
+      ...more,
       [BODY_ID_HEADER]: this.id,
       [BODY_AT_HEADER]: String(at),
-      [BODY_BYTES_HEADER]: String(this.#request.content.length),
+      [BODY_BYTES_HEADER]: String(this.request.content.length),
     };
     return { receiver, ...(client && { client }), performative: BODY_PART, headers, content };
   }
