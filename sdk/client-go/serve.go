@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -137,6 +138,8 @@ type queueServer struct {
 	attempts map[string]*taskAttempt
 	// due has the attempts with a report that is not written on the present stream.
 	due map[string]*taskAttempt
+	// unstarted has the leases of the tasks that arrived after an abort. They are held until Done, which releases them.
+	unstarted []string
 	// failures counts the streams that have ended since the last admission.
 	failures   int
 	isDraining bool
@@ -164,7 +167,9 @@ func (q *queueServer) run(ctx context.Context, stop <-chan struct{}) error {
 		case response := <-q.stream.responses:
 			q.received(response)
 			for _, task := range response.Tasks {
-				if !q.isDone() {
+				if handlers.Err() != nil {
+					q.unstarted = append(q.unstarted, task.Lease)
+				} else if !q.isDone() {
 					q.start(handlers, ctx.Done(), task)
 				}
 			}
@@ -305,7 +310,7 @@ func (q *queueServer) write() {
 }
 
 func (q *queueServer) heartbeat() *caxtonv1.ServeTasksRequest {
-	request := &caxtonv1.ServeTasksRequest{Draining: q.isDraining}
+	request := &caxtonv1.ServeTasksRequest{Held: slices.Clone(q.unstarted), Draining: q.isDraining}
 	for lease, attempt := range q.attempts {
 		if attempt.writtenOn != q.stream {
 			request.Held = append(request.Held, lease)

@@ -129,7 +129,13 @@ export class QueueServer implements TaskServer {
   }
 
   #isDone(): boolean {
-    return this.#channel.isClosed || (this.#isDraining && this.#attempts.size === 0);
+    return this.#channel.isClosed || this.#isDrained();
+  }
+
+  /** An aborting stop holds the unstarted tasks until `done`, which releases them without the cost of an attempt. */
+  #isDrained(): boolean {
+    const released = this.#isAborting ? this.#unstarted.size : 0;
+    return this.#isDraining && this.#attempts.size === released;
   }
 
   async #serve(): Promise<void> {
@@ -241,7 +247,6 @@ export class QueueServer implements TaskServer {
       this.#flushSoon();
     };
     this.#attempts.set(task.lease, attempt);
-    if (this.#isAborting) attempt.abort(STOPPING);
     this.#unstarted.set(
       attempt,
       () => void attempt.run(task, this.#handler, terms, changed).then(changed),
@@ -251,6 +256,8 @@ export class QueueServer implements TaskServer {
   /** A task that has waited behind other handlers, or while the process was frozen, may have lost its lease. It waits for a renewal. */
   #startFresh(): void {
     for (const [attempt, start] of this.#unstarted) {
+      // A handler that this loop has called may have stopped the program.
+      if (this.#isAborting) return;
       if (!attempt.isAborted && performance.now() - attempt.renewedMs > this.#leaseMs / 2) continue;
       this.#unstarted.delete(attempt);
       start();
@@ -309,8 +316,9 @@ export class QueueServer implements TaskServer {
       this.#heartbeat();
     }
     if (wasBusy) return;
+    // An unstarted task waits for the node's answer, because its lease may have outlasted an outage.
     for (const attempt of this.#attempts.values())
-      if (nowMs - attempt.renewedMs > leaseMs)
+      if (nowMs - attempt.renewedMs > leaseMs && !this.#unstarted.has(attempt))
         attempt.abort("The task's lease could not be renewed.");
     if (nowMs - this.#heardMs > leaseMs / 2) this.#giveUp();
     this.#startFresh();
@@ -319,7 +327,7 @@ export class QueueServer implements TaskServer {
   #closeIfDone(): void {
     if (!this.#isDone()) return;
     // After `done`, the node would run the tasks of a closed client again, as if they had not begun.
-    this.#stream?.end({ ...NO_FIELDS, done: this.#attempts.size === 0 });
+    this.#stream?.end({ ...NO_FIELDS, done: this.#isDrained() });
     this.#stream = undefined;
   }
 

@@ -163,6 +163,24 @@ export const TASKS: Behaviours = {
     expect(await agent.outcomes(`${name}-closed`)).toMatchObject([{ code: "OUTCOME_UNKNOWN" }]);
   },
 
+  "releases a task that arrives after a stop that aborts": (scene) =>
+    behindProxies(scene, ["a"], async (client, [proxy]) => {
+      const { agent, name: queue } = scene;
+      const program = await serving(client, queue, { abort: true });
+      await agent.send({ queue, inputs: ["hang"], attemptsMax: 1 });
+      await program.attempted(1);
+      proxy!.disturb({ held: ["answers"] });
+      const outcome = agent.run({ queue, inputs: ["nothing"], attemptsMax: 1 }, `${queue}-later`);
+      await queueShows(agent, queue, { running: 2 });
+      await program.stop();
+      await program.aborted();
+      proxy!.heal();
+      await program.running;
+      expect(program.attempts()).toHaveLength(1);
+      await serving(await scene.connect(), queue);
+      expect(await outcome).toMatchObject({ result: "" });
+    }),
+
   async "stops serving without the permission, with a wrong token, or with a wrong queue"(scene) {
     const { connect, name } = scene;
     const serve = async (token: string, queue = `default/${name}`) =>

@@ -41,6 +41,8 @@ class Leases:
         self._due: dict[str, Attempt] = {}
         # Leases whose final report is written on the present stream.
         self._written: set[str] = set()
+        self.unstarted: list[str] = []
+        """Leases of the tasks that arrived after an abort. They are held until `done`, which releases them."""
         self._heard = self._heartbeat_at = math.inf
         self._is_draining = False
         self.is_aborting = False
@@ -142,4 +144,4 @@ class Leases:
 
     def _heartbeat(self) -> ServeTasksRequest:
         held = [lease for lease in self.attempts if lease not in self._written]
-        return ServeTasksRequest(held=held, draining=self._is_draining)
+        return ServeTasksRequest(held=held + self.unstarted, draining=self._is_draining)

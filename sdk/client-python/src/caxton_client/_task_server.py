@@ -132,12 +132,13 @@ class QueueServer:
         with self._lock:
             late = leases.received(response, now)
             for offered in () if leases.is_done else response.tasks:
+                if leases.is_aborting:
+                    leases.unstarted.append(offered.lease)
+                    continue
                 assert leases.terms
                 attempt = Attempt(offered, leases.terms.result_bytes_max, now, self._report)
                 leases.attempts[offered.lease] = attempt
                 self._start(attempt)
-                if leases.is_aborting:
-                    attempt.abort()
         if response.HasField("terms"):
             self.was_admitted = True
             self._settled()

@@ -5,6 +5,7 @@ import caxton.v1.ServeTasksResponse;
 import caxton.v1.TaskReport;
 import caxton.v1.TaskReportKind;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.Iterator;
 import java.util.LinkedHashSet;
@@ -56,12 +57,19 @@ final class Leases {
   /** Attempts with a report that is not written on the present stream. */
   private final Set<Attempt> due = new LinkedHashSet<>();
 
+  private final List<String> unstarted = new ArrayList<>();
+
   boolean isEmpty() {
     return attempts.isEmpty();
   }
 
   void add(String lease, Task task) {
     attempts.put(lease, new Attempt(task));
+  }
+
+  /** Holds a task that arrived after an abort until done, which releases it. */
+  void holdUnstarted(String lease) {
+    unstarted.add(lease);
   }
 
   /** Called when a stream ends. The next one gets the unanswered final reports again. */
@@ -72,7 +80,8 @@ final class Leases {
 
   /** Returns the leases to renew. */
   List<String> held() {
-    return attempts.keySet().stream().filter(lease -> !attempts.get(lease).isWritten).toList();
+    Stream<String> open = attempts.keySet().stream().filter(key -> !attempts.get(key).isWritten);
+    return Stream.concat(open, unstarted.stream()).toList();
   }
 
   /** Takes the answers of a response. Returns the number of attempts whose end came too late. */

@@ -197,11 +197,12 @@ public final class TaskServer implements AutoCloseable {
   }
 
   private void start(caxton.v1.Task offered, int resultBytesMax) {
+    if (isAborting) {
+      leases.holdUnstarted(offered.getLease());
+      return;
+    }
     Task task = new Task(offered, this::report);
     leases.add(offered.getLease(), task);
-    if (isAborting) {
-      task.cancel();
-    }
     try {
       Futures.THREADS.execute(() -> task.run(handler, resultBytesMax));
     } catch (OutOfMemoryError noThread) {
