@@ -29,6 +29,9 @@ const (
 	reopenDelayMax = time.Second
 	// leaseCheck is the time between the checks for a due heartbeat and for lapsed leases.
 	leaseCheck = 100 * time.Millisecond
+	// stopWait is the time for which a stop waits for answers after its last handler. Without an abort it waits for a
+	// lease, if that is longer.
+	stopWait = 5 * time.Second
 )
 
 // The causes of the end of a handler's context.
@@ -74,8 +77,9 @@ func LogTo(logger *slog.Logger) ServeOption { return func(s *serveSettings) { s.
 // Serve runs the tasks of a queue, whose name has the form namespace/name, each in a goroutine of its own.
 //
 // When ctx ends, Serve takes no further tasks, and returns nil once the running ones have ended and their results are
-// durable. [Client.Close] cancels the handlers, and lets Serve return nil at once. Serve waits for any outage, and
-// fails only if a node refuses the program for good, such as for a missing permission.
+// durable. If no node confirms the results within a lease, or within 5 seconds once [AbortAfter] has passed, it drops
+// them with a warning. [Client.Close] cancels the handlers, and lets Serve return nil at once. Until then, Serve waits
+// for any outage, and fails only if a node refuses the program for good, such as for a missing permission.
 func (c *Client) Serve(ctx context.Context, queue string, handler TaskHandler, options ...ServeOption) error {
 	s := serveSettings{slots: 10, abortAfter: math.MaxInt64, logger: slog.Default()}
 	for _, option := range options {
@@ -143,6 +147,8 @@ type queueServer struct {
 	// failures counts the streams that have ended since the last admission.
 	failures   int
 	isDraining bool
+	// idleSince is the time at which a stop has found all handlers ended.
+	idleSince time.Time
 }
 
 func (q *queueServer) run(ctx context.Context, stop <-chan struct{}) error {
@@ -188,6 +194,12 @@ func (q *queueServer) run(ctx context.Context, stop <-chan struct{}) error {
 					attempt.abort(errLeaseLost)
 				}
 			}
+			if q.isDraining && q.isOverdue(handlers.Err() != nil) {
+				if len(q.attempts) > 0 {
+					q.logger.Warn("stopped without a node's answer: results or errors may be lost", "count", len(q.attempts))
+				}
+				return nil
+			}
 		}
 		q.write()
 	}
@@ -196,6 +208,19 @@ func (q *queueServer) run(ctx context.Context, stop <-chan struct{}) error {
 
 // isDone is true when the program has stopped. It starts no task after that.
 func (q *queueServer) isDone() bool { return q.isDraining && len(q.attempts) == 0 }
+
+// isOverdue is true if a stop has waited long enough for a node.
+func (q *queueServer) isOverdue(isAborting bool) bool {
+	for _, attempt := range q.attempts {
+		if attempt.final == nil {
+			q.idleSince = time.Time{}
+			return false
+		}
+	}
+	q.idleSince = cmp.Or(q.idleSince, time.Now())
+	idle := time.Since(q.idleSince)
+	return idle > stopWait && (isAborting || idle > q.lease)
+}
 
 // reopen replaces the stream that has ended with err, or returns err if another stream would not help.
 func (q *queueServer) reopen(ctx context.Context, err error) error {

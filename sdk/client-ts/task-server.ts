@@ -28,6 +28,8 @@ const BACKOFF_FIRST_MS = 50;
 const BACKOFF_MAX_MS = 1000;
 /** Interval of the checks for lapsed leases and for a silent node. */
 const CHECK_MS = 100;
+/** Time for which a stop waits for answers after its last handler. Without `abort` it waits for a lease, if that is longer. */
+const STOP_WAIT_MS = 5000;
 const STOPPING = "The program is stopping.";
 
 export interface ServeOptions {
@@ -49,10 +51,13 @@ export interface TaskServer {
   readonly ready: Promise<void>;
   /**
    * Resolves after `stop`, or when the client is closed. Rejects if a node refuses the program for good, such as for a missing permission.
-   * It waits for any outage.
+   * Until `stop`, it waits for any outage.
    */
   readonly closed: Promise<void>;
-  /** Takes no further tasks, and resolves when the running ones have ended and their results are durable. `abort` also aborts their signals. */
+  /**
+   * Takes no further tasks, and resolves when the running ones have ended and their results are durable. `abort` also aborts their signals.
+   * If no node confirms the results within a lease, or within 5 s with `abort`, it drops them with a warning.
+   */
   stop(options?: { readonly abort?: boolean }): Promise<void>;
 }
 
@@ -74,6 +79,9 @@ export class QueueServer implements TaskServer {
   /** Attempts whose handler has not been called, each with the function that calls it. */
   readonly #unstarted = new Map<TaskAttempt, () => void>();
   #admitted!: () => void;
+  #resolveClosed!: () => void;
+  /** Time at which a stop has found all handlers ended. */
+  #idleMs: number | undefined;
   /** Undefined between streams, and when this side is closed. */
   #stream: Stream | undefined;
   /** Set when the present stream's node has sent them. */
@@ -110,7 +118,10 @@ export class QueueServer implements TaskServer {
     this.#warn =
       options.onWarning ?? ((text) => process.stderr.write(`caxton: ${queue}: ${text}\n`));
     const admitted = new Promise<void>((resolve) => (this.#admitted = resolve));
-    this.closed = this.#serve();
+    this.closed = new Promise((resolve, reject) => {
+      this.#resolveClosed = resolve;
+      this.#serve().then(resolve, reject);
+    });
     this.#whenAdmitted = admitted;
   }
 
@@ -322,6 +333,23 @@ export class QueueServer implements TaskServer {
         attempt.abort("The task's lease could not be renewed.");
     if (nowMs - this.#heardMs > leaseMs / 2) this.#giveUp();
     this.#startFresh();
+    if (this.#isDraining) this.#closeIfOverdue(nowMs);
+  }
+
+  #closeIfOverdue(nowMs: number): void {
+    const begun = [...this.#attempts.values()].filter((each) => !this.#unstarted.has(each));
+    const isRunning = begun.some(({ final }) => final === undefined);
+    this.#idleMs = isRunning ? undefined : (this.#idleMs ?? nowMs);
+    const waitMs = Math.max(STOP_WAIT_MS, this.#isAborting ? 0 : this.#leaseMs);
+    if (nowMs - (this.#idleMs ?? nowMs) <= waitMs) return;
+    // Without `done`, at which the node would run these tasks again as if they had not begun.
+    this.#giveUp();
+    this.#attempts.clear();
+    this.#unstarted.clear();
+    // The search for a node may take much longer.
+    this.#resolveClosed();
+    if (begun.length > 0)
+      this.#warn(`stopped without a node's answer: ${begun.length} results or errors may be lost`);
   }
 
   #closeIfDone(): void {

@@ -91,8 +91,9 @@ export interface Commands {
   /** A management call that must not be repeated. */
   createToken: [{ readonly name: string }, { secret: string }];
   /**
-   * Serves a queue. The admission is an event `{isReady}`, and each attempt an event `{key, attempt, sender, text}`. The
-   * result comes when the server has stopped. The handler returns an input of bytes, and has no `text` for it. Otherwise:
+   * Serves a queue. The admission is an event `{isReady}`, each attempt an event `{key, attempt, sender, text}`, and each
+   * warning about the queue an event `{warning}`.
+   * The result comes when the server has stopped. The handler returns an input of bytes, and has no `text` for it. Otherwise:
    *
    * | text          | the handler                                                                                |
    * | ------------- | ------------------------------------------------------------------------------------------ |
@@ -134,6 +135,7 @@ interface DriverEvent {
   readonly resumeToken?: string;
   readonly isReady?: boolean;
   readonly isAborted?: boolean;
+  readonly warning?: string;
   readonly key?: string;
   readonly attempt?: number;
   readonly sender?: string;

@@ -14,6 +14,8 @@ export const HELD = { result: '{"held":true}', type: "application/json" };
 const OFTEN = { ...PATIENTLY, interval: 10 };
 /** Short, but a busy machine still renews it in time. */
 const LEASE_MS = 3000;
+/** Outlasts any test. */
+const LONG_LEASE_MS = 3_600_000;
 
 /** Resolves when a node has admitted the program. */
 export async function serving(client: Client, name: string, options: Partial<Serving> = {}) {
@@ -27,6 +29,7 @@ export async function serving(client: Client, name: string, options: Partial<Ser
     attempts,
     attempted: (count: number) => until(() => attempts().length >= count).then(attempts),
     aborted: () => vi.waitUntil(() => events.some(({ isAborted }) => isAborted), OFTEN),
+    warnings: () => events.flatMap(({ warning }) => warning ?? []),
     release: () => client("release", { target }),
     stop: () => client("stop", { target }),
   };
@@ -179,6 +182,27 @@ export const TASKS: Behaviours = {
       expect(program.attempts()).toHaveLength(1);
       await serving(await scene.connect(), queue);
       expect(await outcome).toMatchObject({ result: "" });
+    }),
+
+  "ends a stop with a warning if no node is reachable": (scene) =>
+    behindProxies(scene, ["a"], async (client, [proxy]) => {
+      const begin = async (input: string, options: Partial<Serving>) => {
+        const queue = `${scene.name}-${input}`;
+        const program = await serving(client, queue, options);
+        await scene.agent.send({ queue, inputs: [input], attemptsMax: 1 });
+        await program.attempted(1);
+        return program;
+      };
+      const programs = await Promise.all([
+        begin("hang", { abort: true, leaseMs: LONG_LEASE_MS }),
+        begin("hold", { leaseMs: LEASE_MS }),
+      ]);
+      proxy!.disturb({ isCut: true });
+      await Promise.all(programs.flatMap(({ release, stop }) => [release(), stop()]));
+      for (const { running, warnings } of programs) {
+        await running;
+        expect(warnings()).toContainEqual(expect.stringContaining("without a node's answer"));
+      }
     }),
 
   async "stops serving without the permission, with a wrong token, or with a wrong queue"(scene) {

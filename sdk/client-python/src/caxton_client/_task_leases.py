@@ -14,6 +14,8 @@ from ._task_attempt import Attempt
 from .v1.task_pb2 import TASK_REPORT_KIND_PROGRESS, ServeTasksRequest, ServeTasksResponse, TaskReport, TaskTerms
 
 LEASE_DEFAULT = 30.0
+# Seconds that a stop waits for answers after its last handler. Without `abort` it waits for a lease, if that is longer.
+STOP_WAIT = 5.0
 REPORTS_MAX = 1000
 REQUEST_BYTES = 1024 * 1024
 
@@ -44,6 +46,8 @@ class Leases:
         self.unstarted: list[str] = []
         """Leases of the tasks that arrived after an abort. They are held until `done`, which releases them."""
         self._heard = self._heartbeat_at = math.inf
+        # Time at which a stop has found all handlers ended.
+        self._idle = math.inf
         self._is_draining = False
         self.is_aborting = False
         self.terms: TaskTerms | None = None
@@ -138,6 +142,12 @@ class Leases:
             if now - attempt.renewed > self._lease:
                 attempt.abort()
         return self.is_silent(now)
+
+    def is_overdue(self, now: float) -> bool:
+        """Returns True if a stop has waited long enough for a node."""
+        is_idle = self._is_draining and all(attempt.final is not None for attempt in self.attempts.values())
+        self._idle = min(self._idle, now) if is_idle else math.inf
+        return now - self._idle > max(STOP_WAIT, 0 if self.is_aborting else self._lease)
 
     def is_silent(self, now: float) -> bool:
         return now - self._heard > self._lease / 2

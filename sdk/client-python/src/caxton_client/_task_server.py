@@ -174,5 +174,10 @@ class QueueServer:
             with self._lock:
                 if self._leases.check(now) and self._stream:
                     self._stream.cancel()
-                if self._leases.is_done and self._stream is None:
+                is_overdue = self._leases.is_overdue(now)
+                if is_overdue and (count := len(self._leases.attempts)):
+                    log.warning(
+                        "%s: stopped without a node's answer: %d results or errors may be lost", self._queue, count
+                    )
+                if is_overdue or (self._leases.is_done and self._stream is None):
                     self._scope.cancel()

@@ -155,6 +155,12 @@ type server struct {
 	emit     func(object)
 }
 
+// Write takes the lines of the library's log.
+func (s server) Write(line []byte) (int, error) {
+	s.emit(object{"warning": string(line)})
+	return len(line), nil
+}
+
 func (s server) handle(ctx context.Context, task *client.Task) (any, error) {
 	text := ""
 	if task.ContentType == "text/plain" {
@@ -201,7 +207,7 @@ func serve(ctx context.Context, caxton *client.Client, c command, emit func(obje
 	options := []client.ServeOption{
 		client.QueueSlots(c.QueueSlots),
 		client.OnReady(func() { emit(object{"isReady": true}) }),
-		client.LogTo(slog.New(slog.DiscardHandler)),
+		client.LogTo(slog.New(slog.NewTextHandler(s, nil))),
 	}
 	if c.Slots != 0 {
 		options = append(options, client.Slots(c.Slots))

@@ -103,6 +103,13 @@ public final class Driver {
   public static void main(String[] args) {
     // The tests cause failed attempts and lost connections.
     LOG.setUseParentHandlers(false);
+    LOG.setFilter(
+        entry -> {
+          SERVING.values().stream()
+              .filter(serving -> entry.getMessage().startsWith(serving.queue + ": "))
+              .forEach(serving -> serving.write("event", Map.of("warning", entry.getMessage())));
+          return true;
+        });
     new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8))
         .lines()
         .forEach(line -> new Thread(GSON.fromJson(line, Driver.class)::answer).start());

@@ -62,6 +62,15 @@ def write(command, **fields):
         sys.stdout.flush()
 
 
+def pass_warnings(command):
+    def passes(record):
+        if record.getMessage().startswith(f"{command['queue']}: "):
+            write(command, event={"warning": record.getMessage()})
+        return True
+
+    logging.getLogger("caxton_client").addFilter(passes)
+
+
 def announce(command, task):
     """Writes the event of an attempt, and returns its text."""
     text = task.text if task.content_type == "text/plain" else ""

@@ -4,7 +4,7 @@ import asyncio
 import json
 import sys
 
-from commands import announce, arguments, handle_at_once, many, of_error, of_event, of_reply, write
+from commands import announce, arguments, handle_at_once, many, of_error, of_event, of_reply, pass_warnings, write
 
 from caxton_client import AsyncClient, CancelOutcome
 
@@ -71,6 +71,7 @@ async def run(command):
         case "createToken":
             return {"secret": (await client.tokens.create_token(**given)).secret}
         case "serve":
+            pass_warnings(command)
             gates[command["id"]] = asyncio.Event()
             server = client.serve(handler=lambda task: handle(command, task), **given)
             stops[command["id"]] = lambda: server.stop(abort="abort" in command)

@@ -5,7 +5,7 @@ import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-from commands import announce, arguments, handle_at_once, many, of_error, of_event, of_reply, write
+from commands import announce, arguments, handle_at_once, many, of_error, of_event, of_reply, pass_warnings, write
 
 from caxton_client import CancelOutcome, Client
 
@@ -72,6 +72,7 @@ def run(command):
         case "createToken":
             return {"secret": client.tokens.create_token(**given).secret}
         case "serve":
+            pass_warnings(command)
             gates[command["id"]] = threading.Event()
             server = client.serve(handler=lambda task: handle(command, task), **given)
             stops[command["id"]] = lambda: server.stop(abort="abort" in command)

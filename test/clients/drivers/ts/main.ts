@@ -58,7 +58,7 @@ async function handle(task: Task, released: Promise<void>, emit: (event: object)
 async function serve(command: Command & { op: "serve" }, emit: (event: object) => void) {
   let release!: () => void;
   const released = new Promise<void>((resolve) => (release = resolve));
-  const options = { ...command, onWarning: () => undefined };
+  const options = { ...command, onWarning: (warning: string) => emit({ warning }) };
   const client = clients.get(command.on)!;
   const server = client.serve(command.queue, (task) => handle(task, released, emit), options);
   servers.set(command.id, { stop: () => void server.stop(command), release });

@@ -63,6 +63,14 @@ final class Leases {
     return attempts.isEmpty();
   }
 
+  int size() {
+    return attempts.size();
+  }
+
+  boolean isAnyRunning() {
+    return attempts.values().stream().anyMatch(attempt -> attempt.end == null);
+  }
+
   void add(String lease, Task task) {
     attempts.put(lease, new Attempt(task));
   }

@@ -33,6 +33,12 @@ public final class TaskServer implements AutoCloseable {
   /** Time between the checks for a due heartbeat, for lapsed leases and for a silent node. */
   private static final Duration CHECK = Duration.ofMillis(100);
 
+  /**
+   * Time for which a stop waits for answers after its last handler. Without an abort it waits for a
+   * lease, if that is longer.
+   */
+  private static final Duration STOP_WAIT = Duration.ofSeconds(5);
+
   private final Connection connection;
   private final String queue;
   private final TaskHandler handler;
@@ -51,6 +57,9 @@ public final class TaskServer implements AutoCloseable {
 
   /** Number of the streams that have ended since the last admission. */
   private int failures;
+
+  /** Time of the last check at which no stop was waiting only for a node. */
+  private long busyNs = System.nanoTime();
 
   private boolean isDraining;
   private boolean isAborting;
@@ -88,7 +97,7 @@ public final class TaskServer implements AutoCloseable {
 
   /**
    * Returns when the server has stopped, or the client is closed. Throws if a node refuses the
-   * program for good, such as for a missing permission. It waits for any outage.
+   * program for good, such as for a missing permission. Until a stop, it waits for any outage.
    */
   public void await() {
     Futures.await(closed.copy());
@@ -96,14 +105,15 @@ public final class TaskServer implements AutoCloseable {
 
   /**
    * Takes no further tasks, and returns when the running ones have ended and their results are
-   * durable. A handler must not call it, because it would wait for itself.
+   * durable. If no node confirms the results within a lease, it drops them with a warning. A
+   * handler must not call it, because it would wait for itself.
    */
   @Override
   public void close() {
     stop(false);
   }
 
-  /** Like {@link #close}, but also interrupts the handlers. */
+  /** Like {@link #close}, but also interrupts the handlers, and waits only 5 s for a node. */
   public void abort() {
     stop(true);
   }
@@ -192,8 +202,27 @@ public final class TaskServer implements AutoCloseable {
       if (stream != null) {
         stream.check();
       }
+      finishIfOverdue();
     }
     Futures.after(CHECK, this::check);
+  }
+
+  private void finishIfOverdue() {
+    if (!isDraining || leases.isAnyRunning()) {
+      busyNs = System.nanoTime();
+    }
+    long idleNs = System.nanoTime() - busyNs;
+    if (idleNs <= Math.max(STOP_WAIT.toNanos(), isAborting ? 0 : lease.toNanos())) {
+      return;
+    }
+    if (!leases.isEmpty()) {
+      String text = "%s: stopped without a node's answer: %d results or errors may be lost";
+      LOG.log(Level.WARNING, text.formatted(queue, leases.size()));
+    }
+    finish(null);
+    if (stream != null) {
+      stream.cancel();
+    }
   }
 
   private void start(caxton.v1.Task offered, int resultBytesMax) {
@@ -286,10 +315,14 @@ public final class TaskServer implements AutoCloseable {
     private boolean endIfSilent() {
       boolean isSilent = System.nanoTime() - heardNs > lease.toNanos() / 2;
       if (isSilent) {
-        attempt.cancel("The node does not answer.", null);
-        onClose(Status.UNAVAILABLE, new Metadata());
+        cancel();
       }
       return isSilent;
+    }
+
+    void cancel() {
+      attempt.cancel("The node does not answer.", null);
+      onClose(Status.UNAVAILABLE, new Metadata());
     }
 
     @Override
