@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { connect as connectTo } from "../../sdk/client-ts/index.ts";
 import { PATIENTLY } from "../cluster-cases/clients.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";
@@ -16,6 +16,7 @@ import { install, type Language, LANGUAGES, outputOfExample, run } from "./langu
 import type { Scene } from "./scene.ts";
 import { type SecureCluster, startSecureCluster } from "./secure-cluster.ts";
 import { beginOutage, HELD, serving, TASKS, TASKS_ACROSS_A_KILL } from "./task-behaviours.ts";
+import { TaskNode, taskOf } from "./task-node.ts";
 
 const BEHAVIOUR_MS_MAX = 120_000;
 
@@ -134,11 +135,21 @@ describe("with a single server", { timeout: BEHAVIOUR_MS_MAX }, () => {
       const client = await driver.connect({ endpoints: [server.endpoint] });
       const program = await serving(client, queue, { leaseMs: 3000 });
       await program.release();
+      using node = await TaskNode.start();
+      const other = await driver.connect({ endpoints: [node.endpoint] });
+      const renewed = await serving(other, `${queue}-renewed`, { leaseMs: 3000 });
       process.kill(driver.pid, "SIGSTOP");
       const order = { queue, inputs: ["hold"], attemptsMax: 1, timeoutMs: 6000 };
-      await agent
-        .run({ ...order, idempotencyKey: "old" })
-        .finally(() => process.kill(driver.pid, "SIGCONT"));
+      try {
+        await agent.send({ ...order, idempotencyKey: "old" });
+        // A renewal that waits in a buffer is as old as its task.
+        node.write({ tasks: [taskOf("old", "nothing")] });
+        node.write({ renewed: ["old"] });
+        await agent.outcomes(queue);
+      } finally {
+        process.kill(driver.pid, "SIGCONT");
+      }
+      const heard = node.requests.length;
       expect(
         await agent.run({ queue, inputs: ["hold"], idempotencyKey: "new" }, `${queue}-2`),
       ).toMatchObject(HELD);
@@ -147,6 +158,10 @@ describe("with a single server", { timeout: BEHAVIOUR_MS_MAX }, () => {
         queue,
       ).toEqual(["new"]);
       await program.stop();
+      // A start or a report would have come before these heartbeats.
+      await vi.waitUntil(() => node.requests.length > heard + 3, PATIENTLY);
+      expect([renewed.attempts(), node.ended()], queue).toEqual([[], []]);
+      await other("close", {});
     });
     await Promise.all(checks);
   });
