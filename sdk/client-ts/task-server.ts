@@ -204,6 +204,7 @@ export class QueueServer implements TaskServer {
       };
       this.#giveUp = () => end(statusError(status.UNAVAILABLE, "The node does not answer."));
       stream.on("data", (response: ServeTasksResponse) => isEnded || this.#received(response));
+      stream.on("drain", () => this.#flushSoon());
       // The status may overtake the last responses.
       stream.on("error", (error) => setImmediate(end, error as ServiceError));
       stream.on("end", () =>
@@ -287,8 +288,9 @@ export class QueueServer implements TaskServer {
     this.#isFlushing = true;
     setImmediate(() => {
       this.#isFlushing = false;
-      if (this.#terms !== undefined)
-        while (this.#stream && this.#due.size > 0) this.#writeReports();
+      if (this.#terms === undefined) return;
+      // While the connection takes no more data, newer progress replaces the progress that waits.
+      while (this.#stream?.writableNeedDrain === false && this.#due.size > 0) this.#writeReports();
     });
   }
 

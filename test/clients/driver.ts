@@ -104,6 +104,7 @@ export interface Commands {
    * | "unencodable" | returns a value that can't be encoded                                                      |
    * | "huge"        | returns 32 MiB and one byte                                                                |
    * | "nothing"     | returns no value                                                                           |
+   * | "flood"       | reports 16 KiB of progress 400 times, 1 ms apart. Then has the event `{isFlooded}`         |
    * | "hang"        | reports the progress "waiting". At its cancellation, has the event `{isAborted}` and fails |
    * | "hold"        | blocks until `release`. Then returns the JSON `{held: true}`, or fails if it was cancelled |
    */
@@ -135,6 +136,7 @@ interface DriverEvent {
   readonly resumeToken?: string;
   readonly isReady?: boolean;
   readonly isAborted?: boolean;
+  readonly isFlooded?: boolean;
   readonly warning?: string;
   readonly key?: string;
   readonly attempt?: number;

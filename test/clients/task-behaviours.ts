@@ -9,6 +9,7 @@ import type { TaskAgent } from "../support/task-agent.ts";
 import { TcpProxy } from "../support/tcp-proxy.ts";
 import type { Client, Serving } from "./driver.ts";
 import { type Behaviours, range, type Scene } from "./scene.ts";
+import { TaskNode, taskOf } from "./task-node.ts";
 
 export const HELD = { result: '{"held":true}', type: "application/json" };
 const OFTEN = { ...PATIENTLY, interval: 10 };
@@ -245,6 +246,17 @@ export const TASKS: Behaviours = {
     expect(await outcome).toMatchObject(HELD);
   },
 
+  "keeps only the newest progress while its node does not read": (scene) =>
+    withStandIn(scene, LONG_LEASE_MS, async (node, { running }) => {
+      node.stream!.pause();
+      node.write({ tasks: [taskOf("flood", "flood")] });
+      await vi.waitUntil(() => running.events.some(({ isFlooded }) => isFlooded), OFTEN);
+      node.stream!.resume();
+      await vi.waitUntil(() => node.ended().length > 0, OFTEN);
+      // The buffers of gRPC hold some of the 400.
+      expect(node.requests.flatMap(({ reports }) => reports).length).toBeLessThan(150);
+    }),
+
   "leaves a silent node, and cancels a handler whose lease it can't renew": (scene) =>
     behindProxies(scene, ["b", "c"], async (client, proxies) => {
       const { agent, name: queue } = scene;
@@ -295,6 +307,21 @@ function isAccepted({ endpoints, certificate }: Scene, token: string): Promise<b
   const client = connectTo({ endpoint: endpoints[0]!, ca: certificate.cert, token });
   const answer = client.access.getCaller({}).finally(() => client.close());
   return answer.then(Boolean, () => false);
+}
+
+/** Runs steps with a program that a stand-in for a node has admitted. */
+async function withStandIn(
+  { connect, name }: Scene,
+  leaseMs: number,
+  steps: (node: TaskNode, program: Awaited<ReturnType<typeof serving>>) => Promise<void>,
+): Promise<void> {
+  using node = await TaskNode.start();
+  const client = await connect({ endpoints: [node.endpoint], ca: undefined, token: undefined });
+  try {
+    await steps(node, await serving(client, name, { leaseMs }));
+  } finally {
+    await client("close", {});
+  }
 }
 
 /** Runs steps with a client that reaches each of these nodes through a proxy. */

@@ -18,6 +18,7 @@ T = TypeVar("T")
 # Seconds that `close` waits for a thread whose work is cancelled.
 THREAD_END_MAX = 1.0
 SIGNAL_CHECK = 0.1
+CALL_CHECK = 0.1
 
 
 def run(work: Coroutine[Any, Any, T]) -> T:
@@ -56,9 +57,16 @@ class SyncTransport:
 
     def duplex(self, node: Node, path: str, metadata: Metadata, scope: Scope) -> Duplex:
         requests: SimpleQueue[bytes | None] = SimpleQueue()
+        space = threading.Semaphore()
+
+        def take() -> bytes | None:
+            request = requests.get()
+            space.release()
+            return request
+
         with self._lock:
             method: grpc.StreamStreamMultiCallable[Any, bytes] = self._channel(node, scope).stream_stream(path)
-            return _Duplex(method(iter(requests.get, None), metadata=metadata), scope, requests)
+            return _Duplex(method(iter(take, None), metadata=metadata), scope, requests, space)
 
     def signal(self) -> Signal:
         return _Signal()
@@ -128,13 +136,23 @@ class _Stream:
 
 
 class _Duplex(_Stream):
-    """A thread of gRPC reads `requests`, up to None."""
+    """A thread of gRPC reads `requests`, up to None. It takes one, and frees `space`, when it has sent the last."""
 
-    def __init__(self, call: "grpc._CallIterator[bytes]", scope: Scope, requests: "SimpleQueue[bytes | None]") -> None:
+    def __init__(
+        self,
+        call: "grpc._CallIterator[bytes]",
+        scope: Scope,
+        requests: "SimpleQueue[bytes | None]",
+        space: threading.Semaphore,
+    ) -> None:
         super().__init__(call, scope)
-        self._requests = requests
+        self._requests, self._space = requests, space
 
     async def write(self, request: bytes) -> None:
+        # gRPC stops taking requests without notice when the call ends.
+        while not self._space.acquire(timeout=CALL_CHECK):
+            if not self._call.is_active():
+                return
         self._requests.put(request)
 
     async def end(self) -> None:

@@ -77,7 +77,8 @@ class RawStream(Source[bytes], Protocol):
 class Duplex(Source[bytes], Protocol):
     """A stream in both directions. If it fails, only `read` raises."""
 
-    async def write(self, request: bytes) -> None: ...
+    async def write(self, request: bytes) -> None:
+        """Waits while the connection takes no more data."""
 
     async def end(self) -> None:
         """Closes the client's side."""

@@ -185,6 +185,14 @@ func (s server) handle(ctx context.Context, task *client.Task) (any, error) {
 		return make([]byte, 1<<25+1), nil
 	case "nothing":
 		return nil, nil
+	case "flood":
+		for range 400 {
+			if err := task.Progress(make([]byte, 16384)); err != nil {
+				return nil, err
+			}
+			time.Sleep(time.Millisecond)
+		}
+		s.emit(object{"isFlooded": true})
 	case "hang":
 		if err := task.Progress("waiting"); err != nil {
 			return nil, err

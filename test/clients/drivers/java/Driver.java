@@ -293,6 +293,14 @@ public final class Driver {
       case "unencodable" -> new Content(null, "text/plain");
       case "huge" -> Content.ofBytes(new byte[(1 << 25) + 1]);
       case "nothing" -> null;
+      case "flood" -> {
+        for (int n = 0; n < 400; n++) {
+          task.progress(Content.ofBytes(new byte[16384]));
+          Thread.sleep(1);
+        }
+        write("event", Map.of("isFlooded", true));
+        yield null;
+      }
       case "hang" -> {
         task.progress(Content.ofText("waiting"));
         try {

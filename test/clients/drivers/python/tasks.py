@@ -17,6 +17,11 @@ tasks = []
 
 async def handle(command, task):
     match text := announce(command, task):
+        case "flood":
+            for _ in range(400):
+                task.progress(bytes(16384))
+                await asyncio.sleep(0.001)
+            write(command, event={"isFlooded": True})
         case "hang":
             try:
                 await asyncio.to_thread(task.progress, "waiting")

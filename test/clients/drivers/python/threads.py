@@ -3,6 +3,7 @@
 import json
 import sys
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 from commands import announce, arguments, handle_at_once, many, of_error, of_event, of_reply, pass_warnings, write
@@ -17,6 +18,11 @@ gates = {}
 
 def handle(command, task):
     match text := announce(command, task):
+        case "flood":
+            for _ in range(400):
+                task.progress(bytes(16384))
+                time.sleep(0.001)
+            write(command, event={"isFlooded": True})
         case "hang":
             task.progress("waiting")
             task.cancelled.wait()

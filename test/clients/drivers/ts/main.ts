@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import { createInterface } from "node:readline";
+import { setTimeout as delay } from "node:timers/promises";
 import { type CaxtonClient, CaxtonError, connect, type Task } from "@caxton/client";
 import { TaskInterruption, TaskRejection } from "@caxton/client";
 import type { Commands } from "../../driver.ts";
@@ -40,6 +41,13 @@ async function handle(task: Task, released: Promise<void>, emit: (event: object)
     case "huge":
       return new Uint8Array(2 ** 25 + 1);
     case "nothing":
+      return undefined;
+    case "flood":
+      for (let n = 0; n < 400; n++) {
+        task.progress(new Uint8Array(16_384));
+        await delay(1);
+      }
+      emit({ isFlooded: true });
       return undefined;
     case "hang":
       task.progress("waiting");
