@@ -25,7 +25,11 @@ const (
 	leaseDefault = 30 * time.Second
 	reportsMax   = 1000
 	requestBytes = 1024 * 1024
-	// reopenDelayMax is below the 5 s that leases last after a stream has broken.
+	// brokenLease is the time that the default lease lasts after a stream has broken.
+	brokenLease = 5 * time.Second
+	// delivery is about the most by which the node's clock for an attempt starts before the task arrives.
+	delivery = time.Second
+	// reopenDelayMax is below brokenLease.
 	reopenDelayMax = time.Second
 	// leaseCheck is the time between the checks for a due heartbeat and for lapsed leases.
 	leaseCheck = 100 * time.Millisecond
@@ -36,8 +40,9 @@ const (
 
 // The causes of the end of a handler's context.
 var (
-	errTaskEnded = errors.New("the task was cancelled, or its time is over")
-	errLeaseLost = errors.New("the task's lease could not be renewed")
+	errTaskEnded = errors.New("the node has ended the attempt, such as for a cancellation")
+	errTimedOut  = errors.New("the attempt has timed out")
+	errLeaseLost = errors.New("the task's lease has lapsed")
 	errStopping  = errors.New("the program is stopping")
 )
 
@@ -71,7 +76,7 @@ func AbortAfter(grace time.Duration) ServeOption {
 func OnReady(ready func()) ServeOption { return func(s *serveSettings) { s.onReady = ready } }
 
 // LogTo sets the logger for problems that don't end Serve: a lost connection, a panic of a handler, or a result that
-// came too late. The default is [slog.Default].
+// may be lost. The default is [slog.Default].
 func LogTo(logger *slog.Logger) ServeOption { return func(s *serveSettings) { s.logger = logger } }
 
 // Serve runs the tasks of a queue, whose name has the form namespace/name, each in a goroutine of its own.
@@ -125,9 +130,12 @@ type taskAttempt struct {
 	renewed time.Time
 	// progress is the newest progress, until it is written. final is set when the handler has ended.
 	progress, final *caxtonv1.TaskReport
-	// writtenOn is the last stream on which final was written, and writes is the number of such streams.
+	// writtenOn is the last stream on which final was written.
 	writtenOn *taskStream
-	writes    int
+	// timeoutAt is zero without a limit.
+	timeoutAt time.Time
+	// ending is why the lease has ended, once a node has said that it has.
+	ending error
 }
 
 // queueServer owns the attempts, from their task until a node has answered their final report. They outlast the
@@ -259,13 +267,15 @@ func (q *queueServer) received(response *caxtonv1.ServeTasksResponse) {
 		}
 	}
 	for _, lease := range response.Stop {
-		if attempt := q.attempts[lease]; attempt != nil && attempt.final == nil {
-			attempt.abort(errTaskEnded)
+		if attempt := q.attempts[lease]; attempt != nil {
+			attempt.abort(q.ended(attempt))
 		}
 	}
 	for _, lease := range response.Refused {
-		if attempt := q.attempts[lease]; attempt != nil && attempt.writes == 1 && attempt.ctx.Err() == nil {
-			q.logger.Warn("the end of an attempt came too late: its lease was lost, or its task had ended")
+		attempt := q.attempts[lease]
+		hasResult := attempt != nil && attempt.final.GetKind() == caxtonv1.TaskReportKind_TASK_REPORT_KIND_SUCCEEDED
+		if hasResult && q.ended(attempt) == errLeaseLost {
+			q.logger.Warn("a result may have come too late: its lease had lapsed")
 		}
 	}
 	for _, lease := range append(response.Accepted, response.Refused...) {
@@ -274,6 +284,18 @@ func (q *queueServer) received(response *caxtonv1.ServeTasksResponse) {
 			delete(q.attempts, lease)
 		}
 	}
+}
+
+// ended is called when a node has ended the lease. The node gives no reason, so it derives one from the times.
+func (q *queueServer) ended(attempt *taskAttempt) error {
+	reason := errTaskEnded
+	if time.Since(attempt.renewed) > cmp.Or(time.Duration(q.offer.LeaseMs)*time.Millisecond, brokenLease) {
+		reason = errLeaseLost
+	} else if !attempt.timeoutAt.IsZero() && time.Now().After(attempt.timeoutAt) {
+		reason = errTimedOut
+	}
+	attempt.ending = cmp.Or(attempt.ending, reason)
+	return attempt.ending
 }
 
 // start runs the handler. Its reports are dropped once ended is closed.
@@ -288,6 +310,9 @@ func (q *queueServer) start(ctx context.Context, ended <-chan struct{}, offered 
 		case <-ended:
 		}
 	})
+	if task.Timeout > 0 {
+		attempt.timeoutAt = attempt.renewed.Add(max(task.Timeout/2, task.Timeout-delivery))
+	}
 	go task.run(attempt.ctx, q.handler, int(q.stream.terms.GetResultBytesMax()), q.logger)
 }
 
@@ -364,7 +389,6 @@ func (q *queueServer) nextReports() *caxtonv1.ServeTasksRequest {
 				break
 			}
 			attempt.writtenOn = q.stream
-			attempt.writes++
 		}
 		delete(q.due, lease)
 	}

@@ -63,6 +63,7 @@ func (t *Task) Progress(content any) error {
 
 // TaskHandler returns the result of a task, which is encoded like the content of a message. An error or a panic fails
 // the attempt. The context ends when the task is cancelled, when its time is over, or when its lease can't be renewed.
+// The text of [context.Cause] says which.
 type TaskHandler func(ctx context.Context, task *Task) (any, error)
 
 // Reject wraps the error of a handler, so that its task fails without a retry. The agent gets TASK_REJECTED with the

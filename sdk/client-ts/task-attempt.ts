@@ -10,6 +10,14 @@ import { type Content, contentOf, encodeContent } from "./content.ts";
 
 const PROGRESS_BYTES_MAX = 16 * 1024;
 const ERROR_CHARACTERS_MAX = 2000;
+/** The node's clock for an attempt starts before the task arrives, by up to about this time. */
+const DELIVERY_MS = 1000;
+
+/** The reasons for an abort. */
+export const STOPPING = "The program is stopping.";
+export const LAPSED = "The task's lease has lapsed.";
+const TIMED_OUT = "The attempt has timed out.";
+const ENDED = "The node has ended the attempt, such as for a cancellation.";
 
 /** The input of a task, and the facts of this attempt. */
 export interface Task extends Content {
@@ -20,7 +28,7 @@ export interface Task extends Content {
   readonly attempt: number;
   /** Address of the actor that waits for the result. */
   readonly sender: string;
-  /** Aborts when the task is cancelled, when its time is over, or when its lease can't be renewed. */
+  /** Aborts when the task is cancelled, when its time is over, when its lease can't be renewed, or at a stop that aborts. The reason's text says which. */
   readonly signal: AbortSignal;
   /** Time from the start after which the node ends the attempt. May be Infinity. */
   readonly timeoutMs: number;
@@ -49,22 +57,36 @@ export class TaskAttempt {
   readonly lease: string;
   /** Time of the task or of its newest renewal, by `performance.now`. */
   renewedMs: number;
+  /** Like `renewedMs`, but the earliest time at which it may have arrived. It may have waited in a buffer since. */
+  confirmedMs: number;
   /** Set when the handler has ended. */
   final: TaskReport | undefined;
   /** The newest progress, until it is written. */
   progress: TaskReport | undefined;
-  /** Number of streams on which `final` was written. */
-  writes = 0;
+  readonly #timeoutAtMs: number;
+  /** Why the lease has ended, once a node has said that it has. */
+  #ending: string | undefined;
   #controller: AbortController | undefined;
   #reason: Error | undefined;
 
-  constructor(lease: string, arrivedMs: number) {
+  constructor({ lease, timeoutMs }: TaskMessage, arrivedMs: number) {
     this.lease = lease;
-    this.renewedMs = arrivedMs;
+    this.renewedMs = this.confirmedMs = arrivedMs;
+    this.#timeoutAtMs = arrivedMs + (Math.max(timeoutMs / 2, timeoutMs - DELIVERY_MS) || Infinity);
   }
 
   get isAborted(): boolean {
     return this.#reason !== undefined;
+  }
+
+  /**
+   * Called when a node has ended the lease. Returns the reason, which follows from the times, because the node gives none.
+   * No lease lapses within `safeMs` of a renewal.
+   */
+  ended(safeMs: number): string {
+    const nowMs = performance.now();
+    if (nowMs - this.confirmedMs > safeMs) return (this.#ending ??= LAPSED);
+    return (this.#ending ??= nowMs >= this.#timeoutAtMs ? TIMED_OUT : ENDED);
   }
 
   abort(why: string): void {

@@ -12,25 +12,27 @@ import {
   type ServeTasksResponse,
   type Task as TaskMessage,
   type TaskReport,
+  TaskReportKind,
   TaskServiceService,
   type TaskTerms,
 } from "../../src/gen/caxton/v1/task.ts";
 import { CaxtonError, statusError } from "./caxton-error.ts";
 import type { Channel } from "./channel.ts";
-import { TaskAttempt, type TaskHandler } from "./task-attempt.ts";
+import { LAPSED, STOPPING, TaskAttempt, type TaskHandler } from "./task-attempt.ts";
 
 const SLOTS_DEFAULT = 10;
 const LEASE_DEFAULT_MS = 30_000;
 const REPORTS_MAX = 1000;
 const REQUEST_BYTES = 1024 * 1024;
 const BACKOFF_FIRST_MS = 50;
-/** Below the 5 s that leases last after a stream has broken. */
+/** Time that the default lease lasts after a stream has broken. */
+const BROKEN_LEASE_MS = 5000;
+/** Below BROKEN_LEASE_MS. */
 const BACKOFF_MAX_MS = 1000;
 /** Interval of the checks for lapsed leases and for a silent node. */
 const CHECK_MS = 100;
 /** Time for which a stop waits for answers after its last handler. Without `abort` it waits for a lease, if that is longer. */
 const STOP_WAIT_MS = 5000;
-const STOPPING = "The program is stopping.";
 
 export interface ServeOptions {
   /** Tasks that this program runs at once. Default: 10. */
@@ -42,7 +44,7 @@ export interface ServeOptions {
    * Default: 30,000, but only 5,000 once the node has seen the connection break.
    */
   readonly leaseMs?: number | undefined;
-  /** Called for problems that don't stop the program: a lost connection, or a result that came too late. By default they go to standard error. */
+  /** Called for problems that don't stop the program: a lost connection, or a result that may be lost. By default they go to standard error. */
   readonly onWarning?: ((text: string) => void) | undefined;
 }
 
@@ -165,7 +167,7 @@ export class QueueServer implements TaskServer {
       }
     } finally {
       clearInterval(checks);
-      this.#abortAll("The program has stopped serving its queue.");
+      this.#abortAll(STOPPING);
     }
   }
 
@@ -233,19 +235,18 @@ export class QueueServer implements TaskServer {
     }
     for (const lease of renewed) {
       const attempt = this.#attempts.get(lease);
-      // A renewal, too, may have waited in a buffer.
-      if (attempt !== undefined)
-        attempt.renewedMs = this.#unstarted.has(attempt) ? this.#readMs : nowMs;
+      if (attempt !== undefined) [attempt.renewedMs, attempt.confirmedMs] = [nowMs, this.#readMs];
     }
-    for (const lease of stop)
-      this.#attempts.get(lease)?.abort("The task was cancelled, or its time is over.");
+    const safeMs = this.#offer.leaseMs || BROKEN_LEASE_MS;
+    for (const lease of stop) {
+      const attempt = this.#attempts.get(lease);
+      attempt?.abort(attempt.ended(safeMs));
+    }
     for (const lease of accepted) this.#forget(lease);
     for (const lease of refused) {
       const attempt = this.#forget(lease);
-      if (attempt?.writes === 1 && !attempt.isAborted)
-        this.#warn(
-          "the end of an attempt came too late: its lease was lost, or its task had ended",
-        );
+      if (attempt?.final?.kind === TaskReportKind.SUCCEEDED && attempt.ended(safeMs) === LAPSED)
+        this.#warn("a result may have come too late: its lease had lapsed");
     }
     if (this.#stream !== undefined) for (const task of tasks) this.#take(task);
     this.#startFresh();
@@ -253,7 +254,7 @@ export class QueueServer implements TaskServer {
   }
 
   #take(task: TaskMessage): void {
-    const [attempt, terms] = [new TaskAttempt(task.lease, this.#readMs), this.#terms!];
+    const [attempt, terms] = [new TaskAttempt(task, this.#readMs), this.#terms!];
     const changed = (): void => {
       this.#due.add(attempt);
       this.#flushSoon();
@@ -270,7 +271,8 @@ export class QueueServer implements TaskServer {
     for (const [attempt, start] of this.#unstarted) {
       // A handler that this loop has called may have stopped the program.
       if (this.#isAborting) return;
-      if (!attempt.isAborted && performance.now() - attempt.renewedMs > this.#leaseMs / 2) continue;
+      if (!attempt.isAborted && performance.now() - attempt.confirmedMs > this.#leaseMs / 2)
+        continue;
       this.#unstarted.delete(attempt);
       start();
     }
@@ -305,9 +307,7 @@ export class QueueServer implements TaskServer {
       for (const report of own) reports.push(report);
       this.#due.delete(attempt);
       attempt.progress = undefined;
-      if (attempt.final === undefined) continue;
-      attempt.writes++;
-      this.#written.add(attempt);
+      if (attempt.final !== undefined) this.#written.add(attempt);
     }
     if (reports.length > 0) this.#stream!.write({ ...NO_FIELDS, reports });
   }
@@ -332,7 +332,7 @@ export class QueueServer implements TaskServer {
     // An unstarted task waits for the node's answer, because its lease may have outlasted an outage.
     for (const attempt of this.#attempts.values())
       if (nowMs - attempt.renewedMs > leaseMs && !this.#unstarted.has(attempt))
-        attempt.abort("The task's lease could not be renewed.");
+        attempt.abort(LAPSED);
     if (nowMs - this.#heardMs > leaseMs / 2) this.#giveUp();
     this.#startFresh();
     if (this.#isDraining) this.#closeIfOverdue(nowMs);

@@ -105,7 +105,7 @@ export interface Commands {
    * | "huge"        | returns 32 MiB and one byte                                                                |
    * | "nothing"     | returns no value                                                                           |
    * | "flood"       | reports 16 KiB of progress 400 times, 1 ms apart. Then has the event `{isFlooded}`         |
-   * | "hang"        | reports the progress "waiting". At its cancellation, has the event `{isAborted}` and fails |
+   * | "hang"        | reports the progress "waiting". At its cancellation, has the event `{abortedBy}` and fails |
    * | "hold"        | blocks until `release`. Then returns the JSON `{held: true}`, or fails if it was cancelled |
    */
   serve: [Serving, object];
@@ -135,7 +135,8 @@ interface DriverEvent {
   readonly text?: string;
   readonly resumeToken?: string;
   readonly isReady?: boolean;
-  readonly isAborted?: boolean;
+  /** The text of the reason. */
+  readonly abortedBy?: string;
   readonly isFlooded?: boolean;
   readonly warning?: string;
   readonly key?: string;

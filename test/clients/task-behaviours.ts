@@ -29,12 +29,15 @@ export async function serving(client: Client, name: string, options: Partial<Ser
     running,
     attempts,
     attempted: (count: number) => until(() => attempts().length >= count).then(attempts),
-    aborted: () => vi.waitUntil(() => events.some(({ isAborted }) => isAborted), OFTEN),
+    /** Resolves with the reason of the first abort. */
+    aborted: () => vi.waitUntil(() => events.find(({ abortedBy }) => abortedBy)?.abortedBy, OFTEN),
     warnings: () => events.flatMap(({ warning }) => warning ?? []),
     release: () => client("release", { target }),
     stop: () => client("stop", { target }),
   };
 }
+
+type Program = Awaited<ReturnType<typeof serving>>;
 
 /** Starts two tasks. The first ends `during` an outage, and the second `after` it. Neither may be repeated. */
 export async function beginOutage(agent: TaskAgent, client: Client, name: string) {
@@ -104,10 +107,10 @@ export const TASKS: Behaviours = {
 
   async "passes progress to the agent, and its cancellation to the handler"(scene) {
     const { agent, name: queue } = scene;
-    const program = await serving(await scene.connect(), queue);
+    const program = await serving(await scene.connect(), queue, { leaseMs: LONG_LEASE_MS });
     const order = { queue, inputs: ["hang"], watches: true, abortsAtProgress: true };
     expect(await agent.run(order)).toMatchObject({ progress: ["waiting"], error: "aborted" });
-    await program.aborted();
+    expect(await program.aborted()).toContain("node has ended the attempt");
     await program.stop();
     await program.running;
   },
@@ -177,7 +180,7 @@ export const TASKS: Behaviours = {
       const outcome = agent.run({ queue, inputs: ["nothing"], attemptsMax: 1 }, `${queue}-later`);
       await queueShows(agent, queue, { running: 2 });
       await program.stop();
-      await program.aborted();
+      expect(await program.aborted()).toContain("program is stopping");
       proxy!.heal();
       await program.running;
       expect(program.attempts()).toHaveLength(1);
@@ -257,6 +260,24 @@ export const TASKS: Behaviours = {
       expect(node.requests.flatMap(({ reports }) => reports).length).toBeLessThan(150);
     }),
 
+  "names a timeout as the reason, and does not warn of a cancelled task's result": (scene) =>
+    withStandIn(scene, LONG_LEASE_MS, async (node, program) => {
+      node.write({ tasks: [taskOf("slow", "hang", 1), taskOf("cancelled", "nothing")] });
+      await program.attempted(2);
+      node.write({ stop: ["slow"] });
+      expect(await program.aborted()).toContain("has timed out");
+      expect(await refuseBoth(node, program)).toEqual([]);
+    }),
+
+  "names a lapsed lease as the reason, and warns of a result that it has cost": (scene) =>
+    withStandIn(scene, LEASE_MS, async (node, program) => {
+      node.write({ tasks: [taskOf("late", "nothing"), taskOf("lapsed", "hang")] });
+      expect(await program.aborted()).toContain("lease has lapsed");
+      expect(await refuseBoth(node, program)).toEqual([
+        expect.stringMatching(/(a result|1 results) may have come too late/),
+      ]);
+    }),
+
   "leaves a silent node, and cancels a handler whose lease it can't renew": (scene) =>
     behindProxies(scene, ["b", "c"], async (client, proxies) => {
       const { agent, name: queue } = scene;
@@ -309,11 +330,20 @@ function isAccepted({ endpoints, certificate }: Scene, token: string): Promise<b
   return answer.then(Boolean, () => false);
 }
 
+/** Refuses the final reports of two attempts. Returns the program's warnings up to its stop. */
+async function refuseBoth(node: TaskNode, program: Program): Promise<string[]> {
+  await vi.waitUntil(() => new Set(node.ended()).size === 2, OFTEN);
+  node.write({ refused: node.ended() });
+  await program.stop();
+  await program.running;
+  return program.warnings();
+}
+
 /** Runs steps with a program that a stand-in for a node has admitted. */
 async function withStandIn(
   { connect, name }: Scene,
   leaseMs: number,
-  steps: (node: TaskNode, program: Awaited<ReturnType<typeof serving>>) => Promise<void>,
+  steps: (node: TaskNode, program: Program) => Promise<void>,
 ): Promise<void> {
   using node = await TaskNode.start();
   const client = await connect({ endpoints: [node.endpoint], ca: undefined, token: undefined });

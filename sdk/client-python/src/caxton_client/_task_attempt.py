@@ -1,6 +1,7 @@
 """One attempt at a task, from the call of the program's handler to its final report."""
 
 import logging
+import math
 import threading
 import traceback
 from collections.abc import Callable
@@ -13,6 +14,14 @@ from .v1.task_pb2 import TaskReport
 
 PROGRESS_BYTES_MAX = 16 * 1024
 ERROR_CHARACTERS_MAX = 2000
+# The node's clock for an attempt starts before the task arrives, by up to about this many seconds.
+DELIVERY = 1.0
+
+# The reasons for an abort.
+STOPPING = "The program is stopping."
+LAPSED = "The task's lease has lapsed."
+TIMED_OUT = "The attempt has timed out."
+ENDED = "The node has ended the attempt, such as for a cancellation."
 
 log = logging.getLogger("caxton_client")
 
@@ -45,6 +54,12 @@ class Task(Content):
     cancelled: threading.Event
     """Set when the task is cancelled, when its time is over, or when its lease can't be renewed."""
     _report: Callable[[bytes, str], None] = field(repr=False)
+    _reason: Callable[[], str | None] = field(default=lambda: None, repr=False)
+
+    @property
+    def cancel_reason(self) -> str | None:
+        """Says why `cancelled` is set."""
+        return self._reason()
 
     def progress(self, content: object) -> None:
         """Reports progress of at most 16 KiB to the agent and to later attempts. Any thread may call it."""
@@ -64,9 +79,12 @@ class Attempt:
         self.progress: TaskReport | None = None
         """The newest progress, until it is written."""
         self.final: TaskReport | None = None
-        self.writes = 0
-        """Number of streams on which `final` was written."""
-        self.interrupt: Callable[[], object] = lambda: None
+        timeout = offered.timeout_ms / 1000
+        self._timeout_at = now + (max(timeout / 2, timeout - DELIVERY) or math.inf)
+        # Why the handler was aborted, and why a node has ended the lease.
+        self._reason: str | None = None
+        self._ending: str | None = None
+        self.interrupt: Callable[[str], object] = lambda reason: None
         """Stops the handler, if it can be stopped from outside."""
         progress = Message(content=offered.progress, content_type=offered.progress_content_type)
         self.task = Task(
@@ -75,17 +93,28 @@ class Attempt:
             idempotency_key=offered.idempotency_key,
             attempt=offered.attempt,
             sender=offered.sender,
-            timeout=offered.timeout_ms / 1000 or None,
+            timeout=timeout or None,
             traceparent=offered.traceparent or None,
             last_progress=Content(progress) if progress.content_type else None,
             cancelled=threading.Event(),
             _report=lambda *content: self._deliver(task_pb2.TASK_REPORT_KIND_PROGRESS, *content),
+            _reason=lambda: self._reason,
         )
 
-    def abort(self) -> None:
+    def ended(self, now: float, safe: float) -> str:
+        """Called when a node has ended the lease. The node gives no reason, so this derives one from the times.
+
+        No lease lapses within `safe` seconds of a renewal.
+        """
+        if self._ending is None:
+            self._ending = LAPSED if now - self.renewed > safe else TIMED_OUT if now >= self._timeout_at else ENDED
+        return self._ending
+
+    def abort(self, reason: str) -> None:
         if self.final is None and not self.task.cancelled.is_set():
+            self._reason = reason
             self.task.cancelled.set()
-            self.interrupt()
+            self.interrupt(reason)
 
     def returned(self, result: object) -> None:
         try:

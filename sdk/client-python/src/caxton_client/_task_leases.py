@@ -10,10 +10,19 @@ import re
 import secrets
 import socket
 
-from ._task_attempt import Attempt
-from .v1.task_pb2 import TASK_REPORT_KIND_PROGRESS, ServeTasksRequest, ServeTasksResponse, TaskReport, TaskTerms
+from ._task_attempt import LAPSED, STOPPING, Attempt
+from .v1.task_pb2 import (
+    TASK_REPORT_KIND_PROGRESS,
+    TASK_REPORT_KIND_SUCCEEDED,
+    ServeTasksRequest,
+    ServeTasksResponse,
+    TaskReport,
+    TaskTerms,
+)
 
 LEASE_DEFAULT = 30.0
+# Seconds that the default lease lasts after a stream has broken.
+BROKEN_LEASE = 5.0
 # Seconds that a stop waits for answers after its last handler. Without `abort` it waits for a lease, if that is longer.
 STOP_WAIT = 5.0
 REPORTS_MAX = 1000
@@ -63,7 +72,7 @@ class Leases:
         self.is_aborting = self.is_aborting or abort
         if abort:
             for attempt in list(self.attempts.values()):
-                attempt.abort()
+                attempt.abort(STOPPING)
 
     def opened(self, now: float) -> ServeTasksRequest:
         """Returns the first request of a new stream."""
@@ -80,7 +89,7 @@ class Leases:
         return terms is not None
 
     def received(self, response: ServeTasksResponse, now: float) -> int:
-        """Takes all of a response but its tasks. Returns the number of attempts whose end came too late."""
+        """Takes all of a response but its tasks. Returns the number of results that may have come too late."""
         self._heard, late = now, 0
         if response.HasField("terms"):
             self.terms = response.terms
@@ -88,12 +97,13 @@ class Leases:
         for lease in response.renewed:
             if attempt := self.attempts.get(lease):
                 attempt.renewed = now
+        safe = self._offer.lease_ms / 1000 or BROKEN_LEASE
         for lease in response.stop:
             if attempt := self.attempts.get(lease):
-                attempt.abort()
+                attempt.abort(attempt.ended(now, safe))
         for lease in response.refused:
-            if attempt := self.attempts.get(lease):
-                late += attempt.writes == 1 and not attempt.task.cancelled.is_set()
+            if (attempt := self.attempts.get(lease)) and attempt.final is not None:
+                late += attempt.final.kind == TASK_REPORT_KIND_SUCCEEDED and attempt.ended(now, safe) == LAPSED
         for lease in [*response.accepted, *response.refused]:
             self.attempts.pop(lease, None)
             self._written.discard(lease)
@@ -132,7 +142,6 @@ class Leases:
             del self._due[lease]
             attempt.progress = None
             if attempt.final is not None:
-                attempt.writes += 1
                 self._written.add(lease)
         return ServeTasksRequest(reports=reports) if reports else None
 
@@ -140,7 +149,7 @@ class Leases:
         """Aborts the attempts whose lease has lapsed. Returns True if the present stream's node is silent."""
         for attempt in self.attempts.values():
             if now - attempt.renewed > self._lease:
-                attempt.abort()
+                attempt.abort(LAPSED)
         return self.is_silent(now)
 
     def is_overdue(self, now: float) -> bool:

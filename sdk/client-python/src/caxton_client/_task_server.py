@@ -145,7 +145,7 @@ class QueueServer:
         if response.HasField("terms") or leases.is_done:
             self._wake.set()
         if late:
-            log.warning("%s: %d attempts ended too late: the lease was lost, or the task had ended", self._queue, late)
+            log.warning("%s: %d results may have come too late: their leases had lapsed", self._queue, late)
 
     async def _write(self, stream: Duplex, scope: Scope, wake: Signal, first: ServeTasksRequest) -> None:
         await stream.write(first.SerializeToString())

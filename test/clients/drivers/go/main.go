@@ -198,7 +198,7 @@ func (s server) handle(ctx context.Context, task *client.Task) (any, error) {
 			return nil, err
 		}
 		<-ctx.Done()
-		s.emit(object{"isAborted": true})
+		s.emit(object{"abortedBy": context.Cause(ctx).Error()})
 		return nil, ctx.Err()
 	case "hold":
 		<-s.released

@@ -306,7 +306,7 @@ public final class Driver {
         try {
           Thread.sleep(Long.MAX_VALUE);
         } finally {
-          write("event", Map.of("isAborted", task.isCancelled()));
+          write("event", Map.of("abortedBy", task.cancelReason().orElseThrow()));
         }
         yield null;
       }

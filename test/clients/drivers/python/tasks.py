@@ -27,7 +27,7 @@ async def handle(command, task):
                 await asyncio.to_thread(task.progress, "waiting")
                 await asyncio.Event().wait()
             except asyncio.CancelledError:
-                write(command, event={"isAborted": True})
+                write(command, event={"abortedBy": task.cancel_reason})
                 raise
         case "hold":
             await gates[command["id"]].wait()

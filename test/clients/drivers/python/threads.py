@@ -26,7 +26,7 @@ def handle(command, task):
         case "hang":
             task.progress("waiting")
             task.cancelled.wait()
-            write(command, event={"isAborted": True})
+            write(command, event={"abortedBy": task.cancel_reason})
         case "hold":
             gates[command["id"]].wait()
         case _:

@@ -52,7 +52,7 @@ async function handle(task: Task, released: Promise<void>, emit: (event: object)
     case "hang":
       task.progress("waiting");
       if (!signal.aborted) await once(signal, "abort");
-      emit({ isAborted: true });
+      emit({ abortedBy: String(signal.reason) });
       throw signal.reason;
     case "hold":
       await released;

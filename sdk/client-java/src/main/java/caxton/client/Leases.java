@@ -23,11 +23,20 @@ final class Leases {
   private static final int REPORTS_MAX = 1000;
   private static final int REQUEST_BYTES = 1024 * 1024;
 
+  /** The node's clock for an attempt starts before the task arrives, by up to about this time. */
+  private static final long DELIVERY_MS = 1000;
+
+  private static final String STOPPING = "The program is stopping.";
+  private static final String LAPSED = "The task's lease has lapsed.";
+  private static final String TIMED_OUT = "The attempt has timed out.";
+  private static final String ENDED = "The node has ended the attempt, such as for a cancellation.";
+
   private static final class Attempt {
     private final Task task;
+    private final long arrivedNs = System.nanoTime();
 
     /** Time of the task or of its newest renewal. */
-    private long renewedNs = System.nanoTime();
+    private long renewedNs = arrivedNs;
 
     /** The newest progress, until it is written. */
     private TaskReport progress;
@@ -38,17 +47,33 @@ final class Leases {
     /** True if the final report is written on the present stream. */
     private boolean isWritten;
 
-    /** Number of streams on which the final report was written. */
-    private int writes;
+    /** Why the lease has ended, once a node has said that it has. */
+    private String ending;
 
     Attempt(Task task) {
       this.task = task;
     }
 
-    void abort() {
+    void abort(String reason) {
       if (end == null) {
-        task.cancel();
+        task.cancel(reason);
       }
+    }
+
+    /** Called when a node has ended the lease. It gives no reason, so the times decide. */
+    String ended(Duration safe) {
+      if (ending == null) {
+        long nowNs = System.nanoTime();
+        long timeoutMs = task.timeout().map(Duration::toMillis).orElse(Long.MAX_VALUE);
+        long ageMs = (nowNs - arrivedNs) / 1_000_000;
+        boolean isTimedOut = ageMs >= Math.max(timeoutMs / 2, timeoutMs - DELIVERY_MS);
+        ending = nowNs - renewedNs > safe.toNanos() ? LAPSED : isTimedOut ? TIMED_OUT : ENDED;
+      }
+      return ending;
+    }
+
+    boolean hasResult() {
+      return end != null && end.getKind() == TaskReportKind.TASK_REPORT_KIND_SUCCEEDED;
     }
   }
 
@@ -92,13 +117,16 @@ final class Leases {
     return Stream.concat(open, unstarted.stream()).toList();
   }
 
-  /** Takes the answers of a response. Returns the number of attempts whose end came too late. */
-  long answered(ServeTasksResponse response) {
+  /**
+   * Takes the answers of a response. Returns the number of results that may have come too late. No
+   * lease lapses within the safe time after a renewal.
+   */
+  long answered(ServeTasksResponse response, Duration safe) {
     known(response.getRenewedList()).forEach(attempt -> attempt.renewedNs = System.nanoTime());
-    known(response.getStopList()).forEach(Attempt::abort);
+    known(response.getStopList()).forEach(attempt -> attempt.abort(attempt.ended(safe)));
     long late =
         known(response.getRefusedList())
-            .filter(attempt -> attempt.writes == 1 && !attempt.task.isCancelled())
+            .filter(attempt -> attempt.hasResult() && attempt.ended(safe).equals(LAPSED))
             .count();
     Stream.concat(response.getAcceptedList().stream(), response.getRefusedList().stream())
         .forEach(attempts::remove);
@@ -142,7 +170,6 @@ final class Leases {
       }
       if (attempt.end != null) {
         attempt.isWritten = true;
-        attempt.writes++;
       }
     }
     return request.build();
@@ -152,11 +179,11 @@ final class Leases {
     long nowNs = System.nanoTime();
     attempts.values().stream()
         .filter(attempt -> nowNs - attempt.renewedNs > lease.toNanos())
-        .forEach(Attempt::abort);
+        .forEach(attempt -> attempt.abort(LAPSED));
   }
 
   void abortAll() {
-    attempts.values().forEach(Attempt::abort);
+    attempts.values().forEach(attempt -> attempt.abort(STOPPING));
   }
 
   private Stream<Attempt> known(List<String> leases) {

@@ -22,7 +22,7 @@ public final class Task {
   /** The thread of the handler, while that runs. */
   private Thread thread;
 
-  private volatile boolean isCancelled;
+  private volatile String cancelReason;
 
   Task(caxton.v1.Task offered, Consumer<TaskReport> reports) {
     this.offered = offered;
@@ -75,7 +75,12 @@ public final class Task {
 
   /** Returns true once the handler's thread is interrupted. Unlike that flag, it stays true. */
   public boolean isCancelled() {
-    return isCancelled;
+    return cancelReason != null;
+  }
+
+  /** Returns why the handler's thread was interrupted. */
+  public Optional<String> cancelReason() {
+    return Optional.ofNullable(cancelReason);
   }
 
   /** Reports progress of at most 16 KiB to the agent and to later attempts. */
@@ -88,10 +93,10 @@ public final class Task {
     reports.accept(reportOf(TaskReportKind.TASK_REPORT_KIND_PROGRESS, content));
   }
 
-  void cancel() {
+  void cancel(String reason) {
     synchronized (lock) {
-      if (!isCancelled) {
-        isCancelled = true;
+      if (!isCancelled()) {
+        cancelReason = reason;
         Optional.ofNullable(thread).ifPresent(Thread::interrupt);
       }
     }
@@ -116,7 +121,7 @@ public final class Task {
   private Content interruptibly(TaskHandler handler) throws Exception {
     synchronized (lock) {
       thread = Thread.currentThread();
-      if (isCancelled) {
+      if (isCancelled()) {
         thread.interrupt();
       }
     }
@@ -148,7 +153,7 @@ public final class Task {
     TaskReportKind kind = TaskReportKind.TASK_REPORT_KIND_FAILED;
     if (failure instanceof TaskRejection) {
       kind = TaskReportKind.TASK_REPORT_KIND_REJECTED;
-    } else if (failure instanceof TaskInterruption || isCancelled) {
+    } else if (failure instanceof TaskInterruption || isCancelled()) {
       kind = TaskReportKind.TASK_REPORT_KIND_INTERRUPTED;
     } else {
       // The agent gets only the text, without the stack.

@@ -27,7 +27,10 @@ public final class TaskServer implements AutoCloseable {
   private static final Duration LEASE_DEFAULT = Duration.ofSeconds(30);
   private static final long BACKOFF_FIRST_MS = 50;
 
-  /** Below the 5 s that leases last after a stream has broken. */
+  /** Time that the default lease lasts after a stream has broken. */
+  private static final Duration BROKEN_LEASE = Duration.ofSeconds(5);
+
+  /** Below BROKEN_LEASE. */
   private static final long BACKOFF_MAX_MS = 1000;
 
   /** Time between the checks for a due heartbeat, for lapsed leases and for a silent node. */
@@ -347,9 +350,9 @@ public final class TaskServer implements AutoCloseable {
           failures = 0;
           admitted.complete(null);
         }
-        long late = leases.answered(response);
+        long late = leases.answered(response, offer.getLeaseMs() == 0 ? BROKEN_LEASE : lease);
         if (late > 0) {
-          String why = " attempts ended too late: the lease was lost, or the task had ended";
+          String why = " results may have come too late: their leases had lapsed";
           LOG.log(Level.WARNING, queue + ": " + late + why);
         }
         if (!isDone()) {
