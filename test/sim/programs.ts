@@ -2,7 +2,7 @@
  * Programs that serve two queues by the rules of task.proto, through the real dispatchers of any node. Their streams break, and they are killed.
  *
  * 1. Each attempt at a task runs at most once, has the whole input, and follows a failure or a kill of the attempt before.
- * 2. At most one result of a task is accepted.
+ * 2. No attempt follows the one whose result is accepted, so at most one result of a task is accepted.
  * 3. No more open tasks of the limited queue run than its limit.
  */
 import type {
@@ -60,7 +60,8 @@ export class Programs {
   /** By idempotency key. */
   readonly #attempts = new Map<string, Attempt[]>();
   readonly #running = new Set<Attempt>();
-  readonly #accepted = new Map<string, string>();
+  /** Idempotency keys of the tasks whose result is accepted. */
+  readonly #accepted = new Set<string>();
   #names = 0;
 
   constructor(ports: ProgramsPorts) {
@@ -102,6 +103,7 @@ export class Programs {
     this.#running.add(attempt);
     coverage.hit(number === 1 ? "task started" : "task retried");
     if (this.ports.hasLostTail()) return;
+    promise(!this.#accepted.has(key), () => `${key} runs again after its result was accepted`);
     promise(number === 1 || plan.padding !== "once", () => `${key} may run once, and was retried`);
     if (last !== undefined) {
       promise(number > last.task.attempt, () => `attempt ${number} at ${key} has run twice`);
@@ -121,10 +123,13 @@ export class Programs {
     this.#running.delete(attempt);
   }
 
-  accepted({ task, end }: Attempt): void {
-    if (end?.kind !== "succeeded" || this.ports.hasLostTail()) return;
-    const first = this.#accepted.getOrInsert(task.idempotencyKey, task.lease);
-    promise(first === task.lease, () => `two results of ${task.idempotencyKey} were accepted`);
+  accepted(attempt: Attempt): void {
+    if (attempt.end?.kind !== "succeeded" || this.ports.hasLostTail()) return;
+    const key = attempt.task.idempotencyKey;
+    this.#accepted.add(key);
+    // The answer may reach its program after another program has begun the task again.
+    const isLast = this.#attempts.get(key)!.at(-1) === attempt;
+    promise(isLast, () => `a result of ${key} was accepted, but a later attempt has begun`);
   }
 }
 
