@@ -16,7 +16,7 @@ import { WHOLE_REQUEST_BYTES_MAX } from "../../src/actors/message/logged-request
 import { SERVERS, SPEAKER } from "./outside.ts";
 import type { Deed, Op, Plan } from "./plan.ts";
 import { ONCE, QUEUES } from "./programs.ts";
-import { pick } from "./swarm.ts";
+import { fork, pick } from "./swarm.ts";
 import type { Swarm } from "./swarm.ts";
 
 const DEPTH_MAX = 3;
@@ -29,6 +29,8 @@ export class Workload {
   private readonly swarm: Swarm;
   private readonly random: SeededRandom;
   private poisonsLeft: number;
+  /** Draws the tasks and all that follows them from its own stream, so that they displace no other operation. */
+  private ofTasks: Workload | undefined;
 
   constructor(swarm: Swarm, random: SeededRandom) {
     this.swarm = swarm;
@@ -83,24 +85,28 @@ export class Workload {
     const ops: Op[] = [];
     if (self.startsWith(DRIFTING)) ops.push({ op: "drift" });
     const count = depth >= DEPTH_MAX ? random.below(2) : random.below(4);
-    for (let i = 0; i < count; i++) ops.push(...this.op(self, depth));
+    for (let i = 0; i < count; i++) ops.push(...this.op(self, depth), ...this.tasks(self, depth));
     if (random.chance(this.swarm.badHandlers)) ops.push({ op: pick(random, DEEDS) });
     if (random.chance(0.6)) ops.push({ op: "reply", bytes: this.bulk().bulk ?? random.below(100) });
     return ops;
   }
 
-  private task(self: string, depth: number): Op {
-    const { random } = this;
+  private tasks(self: string, depth: number): Op[] {
+    if (!this.swarm.hasTasks) return [];
+    const ofTasks = (this.ofTasks ??= new Workload(this.swarm, fork(this.random.seed, "tasks")));
+    const { random } = ofTasks;
+    if (!random.chance(0.15)) return [];
     const isOnce = random.chance(0.3);
-    return {
+    const task: Op = {
       op: "ask",
       to: `caxton/task/${pick(random, Object.keys(QUEUES))}`,
       ms: pick(random, [200, 5000, 1e9]),
       header: isOnce ? ONCE : undefined,
       watches: random.chance(0.3),
-      plan: { ops: [], padding: isOnce ? "once" : "", ...this.bulk() },
-      then: depth >= DEPTH_MAX ? [] : this.ops(self, depth + 1),
+      plan: { ops: [], padding: isOnce ? "once" : "", ...ofTasks.bulk() },
+      then: depth >= DEPTH_MAX ? [] : ofTasks.ops(self, depth + 1),
     };
+    return [task];
   }
 
   private op(self: string, depth: number): Op[] {
@@ -111,7 +117,6 @@ export class Workload {
       const to = this.receiver();
       return [{ op: "send", to, plan: { ops: this.ops(to, depth + 1), ...this.bulk() } }];
     }
-    if (this.swarm.hasTasks && chance > 0.4 && chance < 0.55) return [this.task(self, depth)];
     if (chance < 0.45 && !leaf) return [this.ask(self, depth)];
     if (chance < 0.47) {
       const server = pick(random, SERVERS);
