@@ -2,6 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { CLUSTER_VERSION } from "../../../../src/base/cluster-version.ts";
 import { lettersIn, ShardDriver } from "../../../support/shard-driver.ts";
 import { agentBuilder } from "../../../support/wasm-builder.ts";
 
@@ -136,6 +137,18 @@ describe("nothing leaves before its frame is durable", () => {
     expect(driver.relayed).toEqual([]);
     driver.settle();
     expect(driver.relayed).toEqual([{ destination: 1, n: 1, text: "hello" }]);
+  });
+
+  test("nor a task, also if its claim is retried", () => {
+    const driver = new ShardDriver([probe]);
+    driver.control({ kind: "cluster-version", version: CLUSTER_VERSION });
+    driver.ask("default/probe/one", "ask caxton/task/jobs 60000 input");
+    const claim = { queue: "default/jobs", program: "p", stream: 1, claim: 1, leaseMs: 30_000 };
+    const query = { kind: "task-claim", partition: 0, tasksMax: 1, ...claim } as const;
+    const answers = [query, query].map((each) => driver.startQuery(each, () => driver.run()));
+    for (const answer of answers) expect(answer()).toBeUndefined();
+    driver.settle();
+    for (const answer of answers) expect(answer()).toMatchObject({ tasks: [{ failures: 0 }] });
   });
 });
 
