@@ -97,12 +97,17 @@ describe.for([
     expect((await reply).text).toBe("slept 5");
   });
 
-  test("asks that wait in a mailbox have arrived too", async () => {
-    await deploy("serial", { reentrant: false });
-    const replies = [1, 2].map((hours) => node.ask("default/serial/a", [["sleep", hours]]));
-    await node.advance(3 * HOUR_MS);
-    expect((await Promise.all(replies)).map(({ text }) => text)).toEqual(["slept 1", "slept 2"]);
-  });
+  test.for(["durable", "ephemeral"])(
+    "asks that wait in a mailbox have arrived too (%s)",
+    async (durability) => {
+      await deploy(durability, { reentrant: false, durability });
+      const replies = [1, 2].map((hours) =>
+        node.ask(`default/${durability}/a`, [["sleep", hours]]),
+      );
+      await node.advance(3 * HOUR_MS);
+      expect((await Promise.all(replies)).map(({ text }) => text)).toEqual(["slept 1", "slept 2"]);
+    },
+  );
 
   test("the clock waits for HTTP calls and served tasks, and not for unserved ones", async () => {
     const service = createServer((_, response) => void setTimeout(() => response.end("got"), 100));

@@ -29,6 +29,7 @@ import { readAgent } from "../../../cli/agent-source.ts";
 import { LiveConfig } from "../../../src/base/config/live-config.ts";
 import { failureText } from "../../../src/base/failure-text.ts";
 import { createLogger } from "../../../src/base/log/log.ts";
+import { OutgoingMessage } from "../../../src/gen/caxton/v1/message.ts";
 import { type RunningServer, startServer } from "../../../src/node/server.ts";
 import { CaxtonError, type CaxtonClient, connect, contentOf } from "../../client-ts/index.ts";
 import { type NextWork, skipTime } from "./skip-time.ts";
@@ -46,6 +47,9 @@ const SETTINGS = [
   "storage.sizeBytesMax=67108864",
   "log.level=error",
 ];
+
+/** Longer than any `limits.dedupWindowMs`. */
+const RETRY_AGE_MS = 2 ** 32 - 1;
 
 /** Folders in the directory of a node. */
 const DATA = "data";
@@ -147,15 +151,18 @@ class LocalNode implements TestNode {
     await skipTime({ nextWork, skip, errorOf }, ms);
   }
 
-  async #hasArrived(messageId: string, address: string): Promise<boolean> {
-    // The messages of ephemeral agents are not in the log.
-    const isOpen = async ({ actors }: CaxtonClient): Promise<boolean> =>
-      (await actors.getActor({ address })).waits.some((wait) => wait.messageId === messageId);
-    const isLogged = async ({ messages }: CaxtonClient): Promise<boolean> =>
-      (await messages.traceMessage({ messageId })).events.length > 0;
-    const has = (check: typeof isOpen): Promise<boolean> =>
-      this.#running.call(check).catch(() => false);
-    return (await has(isOpen)) || has(isLogged);
+  /**
+   * Asks the receiver's partition for the id, because the messages of ephemeral agents are not in the log. The node
+   * never delivers so late a retry, and refuses it as a reuse if an ask has its id.
+   */
+  #hasArrived(id: string, receiver: string): Promise<boolean> {
+    const message = OutgoingMessage.create({ id, receiver, retryAgeMs: RETRY_AGE_MS });
+    return this.#running
+      .call(({ messages }) => messages.sendMessage({ message }))
+      .then(
+        () => false,
+        (error: unknown) => error instanceof NodeError && error.code === "MESSAGE_ID_REUSED",
+      );
   }
 
   get now(): number {
