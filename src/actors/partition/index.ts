@@ -104,7 +104,7 @@ export {
   type TaskPoll,
 } from "./tasks/task-protocol.ts";
 export { HostFailure } from "./turns/host-failures.ts";
-export { replayedHandler, replayHandlers } from "./turns/open-handlers.ts";
+export { codeAfterCancellation, replayedHandler, replayHandlers } from "./turns/open-handlers.ts";
 export type { RehearsedActor } from "./turns/rehearsals.ts";
 export {
   type LogLine,

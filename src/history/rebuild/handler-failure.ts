@@ -9,6 +9,7 @@ import {
   HANDLER_DONE,
   HANDLER_REFUSED,
 } from "../../actors/message/index.ts";
+import { codeAfterCancellation } from "../../actors/partition/index.ts";
 
 /** Returns the failure of the first handler that a turn has ended with an exception. */
 export function handlerFailure(
@@ -22,12 +23,13 @@ export function handlerFailure(
     const from = at + EFFECT_HANDLER_HEADER_BYTES;
     const to = from + effects.readUInt32LE(at + EFFECT_AT_NUMBER);
     const reason = effects.toString("utf8", from, to);
+    const code = how === HANDLER_REFUSED ? "AGENT_REFUSED" : "AGENT_FAILED";
     if (isCancelled?.(effects.readDoubleLE(at + EFFECT_HANDLER_AT_NUMBER)) === true)
       return {
-        code: "MESSAGE_CANCELLED",
+        code: codeAfterCancellation(code),
         reason: `the compensation of a cancelled handler has failed: ${reason}`,
       };
-    return { code: how === HANDLER_REFUSED ? "AGENT_REFUSED" : "AGENT_FAILED", reason };
+    return { code, reason };
   }
   return undefined;
 }

@@ -113,7 +113,7 @@ export function failHandler(
 }
 
 /** Returns the code for the failure of a cancelled handler. With the code of an exception or a quota, the sender or an operator might retry the work. */
-function codeAfterCancellation(cause: ErrorCode): ErrorCode {
+export function codeAfterCancellation(cause: ErrorCode): ErrorCode {
   const isOwn = cause === "AGENT_FAILED" || cause === "AGENT_REFUSED";
   return isOwn || isQuotaCode(cause) || isMailboxCode(cause) ? "MESSAGE_CANCELLED" : cause;
 }

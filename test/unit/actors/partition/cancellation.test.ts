@@ -1,8 +1,9 @@
 /** Cancellations that meet mailbox pages, large messages, old cluster versions and restarts. */
-import { expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import { encodeCancellationRequest } from "../../../../src/actors/message/cancellation.ts";
 import { writeCheckpoint } from "../../../../src/actors/partition/checkpoint/checkpoint-writer.ts";
 import { CLUSTER_VERSION } from "../../../../src/base/cluster-version.ts";
+import { compileAssemblyScript } from "../../../../src/compile/languages/assemblyscript.ts";
 import { MIB } from "../../../support/large-contents.ts";
 import { lettersIn, ShardDriver } from "../../../support/shard-driver.ts";
 import { agentBuilder, call, i32, i64, ModuleBuilder } from "../../../support/wasm-builder.ts";
@@ -161,6 +162,51 @@ test("a handler gets a whole grace period after its agent was suspended for most
   expect(lettersIn(driver)).toEqual([]);
   pass(driver, 201);
   expect(lettersIn(driver)).toMatchObject([CANCELLED]);
+});
+
+describe("a compensation", () => {
+  const source = `import { Message, keepOpen, reply, self, send, state, timers } from "caxton";
+    let undo = "";
+    export function onMessage(message: Message): void {
+      if (message.isFailure) {
+        if (undo == "put") state.put("undone", "yes");
+        else send(self(), "undo");
+        reply("undone");
+      } else if (message.wantsReply) {
+        undo = message.text;
+        timers.set(1, ${DAY_MS}, "");
+        keepOpen();
+      }
+    }`;
+  let wasm: Buffer;
+
+  beforeAll(async () => {
+    const built = await compileAssemblyScript(new Map([["index.ts", source]]));
+    if (built.kind === "failed") throw new Error(JSON.stringify(built.findings));
+    wasm = Buffer.from(built.wasm);
+  });
+
+  test.for([
+    ["the limit of the checkpoint", "put", "snapshots.checkpointBytesMax"],
+    ["a full mailbox", "send", "its mailbox is full"],
+  ] as const)("fails at %s, with a code that invites no retry", ([, undo, reason]) => {
+    const spec = "attemptsMax: 1, limits: {mailboxMessagesMax: 1}";
+    const driver = new ShardDriver(
+      [{ name: "probe", wasm, spec }],
+      1,
+      {},
+      { checkpointBytesMax: 10_000 },
+    );
+    driver.control({ kind: "cluster-version", version: CLUSTER_VERSION });
+    const ask = driver.submit(ANNA, undo, { id: "running", wantsReply: true });
+    driver.settle();
+    driver.submit(ANNA, "x".repeat(10_000));
+    driver.settle();
+    checkpointNow(driver);
+    expect(cancel(driver, "running")).toBe("stopping");
+    const failure = { ...CANCELLED, reason: expect.stringContaining(reason) as string };
+    expect([driver.resultOf(ask), lettersIn(driver)]).toMatchObject([failure, [failure]]);
+  });
 });
 
 test("reports the outcome only when it is durable", () => {
