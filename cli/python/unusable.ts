@@ -1,7 +1,7 @@
 /** Names the packages that can't work in an agent, with the reason and what to use instead. */
 import { IN_A_TASK } from "../../src/base/bundling/other-ways.ts";
+import { PACKAGE_HINT } from "../../src/base/bundling/outside-packages.ts";
 
-const OUTSIDE = `Run that code ${IN_A_TASK}.`;
 const OR_OUTSIDE = `Or run that code ${IN_A_TASK}.`;
 const OVER_HTTP = "Call the service's HTTP API with httpx.AsyncClient or ctx.fetch.";
 const STORE = `Keep the data in variables or ctx.state. ${OR_OUTSIDE}`;
@@ -24,7 +24,7 @@ export const COMPILED_PACKAGES = table([
   ],
   ["torch tensorflow jax onnxruntime sklearn", MODELS],
   ["faiss", "Call a vector database over HTTP, or compare few vectors with math.sumprod."],
-  ["matplotlib PIL cv2", OUTSIDE],
+  ["matplotlib PIL cv2", PACKAGE_HINT],
   ["grpc", OVER_HTTP],
   ["orjson ujson", "Use json, or pydantic."],
   ["regex", "Use re."],
@@ -36,10 +36,10 @@ const NEEDING_SOCKETS = table([
   ["boto3", OVER_HTTP],
   ["redis pymongo psycopg psycopg2 asyncpg pymysql", STORE],
   ["pg8000 aiomysql valkey motor", STORE],
-  ["paramiko pika aio_pika aiosmtplib", OUTSIDE],
+  ["paramiko pika aio_pika aiosmtplib", PACKAGE_HINT],
 ]);
 const NEEDING_PROCESSES = table([
-  ["playwright selenium pexpect", OUTSIDE],
+  ["playwright selenium pexpect", PACKAGE_HINT],
   ["celery apscheduler", "Use ctx.send, asyncio.sleep, or spec.schedules in the manifest."],
 ]);
 
@@ -70,5 +70,5 @@ export function knownObstacle(top: string): Obstacle | undefined {
 /** Like `knownObstacle`, but also for standard modules whose import succeeds. They are no reason for a refusal. */
 export function likelyObstacle(top: string): Obstacle | undefined {
   if (top !== "subprocess" && top !== "multiprocessing") return knownObstacle(top);
-  return { reason: `${top} needs processes, which an agent does not have`, advice: OUTSIDE };
+  return { reason: `${top} needs processes, which an agent does not have`, advice: PACKAGE_HINT };
 }

@@ -13,7 +13,8 @@ const NEEDS = new Map(
     names.split(/\s+/).map((name) => [name, need]),
   ),
 );
-const PACKAGE_IN_PATH = /node_modules\/((?:@[\w.-]+\/)?[\w.-]+)(?=\/)/g;
+/** Captures the name of a package. */
+export const PACKAGE_IN_PATH = /node_modules\/((?:@[\w.-]+\/)?[\w.-]+)(?=\/)/g;
 
 export const PACKAGE_HINT = `Run that code ${IN_A_TASK}.`;
 

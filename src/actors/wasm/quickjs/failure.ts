@@ -1,6 +1,6 @@
 /** Converts an exception of a program to the reason of a failed turn. */
 import { IN_A_TASK } from "../../../base/bundling/other-ways.ts";
-import { packageObstacle } from "../../../base/bundling/outside-packages.ts";
+import { PACKAGE_IN_PATH, packageObstacle } from "../../../base/bundling/outside-packages.ts";
 
 const FRAMES_MAX = 10;
 const TEXT_LENGTH_MAX = 2000;
@@ -15,8 +15,9 @@ const ABSENT: Readonly<Record<string, string>> = {
 };
 
 /** Matches a hint that `hinted` has added to an error message, if the first stack frame after it is in an npm package. */
-const HINT_IN_PACKAGE =
-  /\((\w+) is not there: [^\n]{1,100}\)(?=\n +at [^\n]*node_modules\/((?:@[\w.-]+\/)?[\w.-]+)\/)/;
+const HINT_IN_PACKAGE = new RegExp(
+  String.raw`\((\w+) is not there: [^\n]{1,100}\)(?=\n +at [^\n]*${PACKAGE_IN_PATH.source})`,
+);
 
 /** Replaces the hint for a missing global if a package has used it, since authors can't edit that code. `trace` must already be source-mapped. */
 export function blamePackage(trace: string): string {
