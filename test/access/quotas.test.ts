@@ -180,12 +180,14 @@ describe("a node", () => {
 
   test("refuses growth over storedBytesMax, keeps everything, and lets the agent delete", async () => {
     await node.deploy("stored/a", { quota: { storedBytesMax: 25_000 } });
+    const undoing = "stored/a/undoing";
     const undone = node.client
-      .ask("stored/a/undoing", "undo z", { id: "undo" })
+      .ask(undoing, "undo z", { id: "undo" })
       .catch((error: unknown) => error);
-    await until(
-      async () => (await node.client.actors.listActors({ namespace: "stored" })).actors.length > 0,
-    );
+    // Only an open handler compensates.
+    await expect
+      .poll(async () => (await node.client.actors.getActor({ address: undoing })).waits)
+      .toContainEqual(expect.objectContaining({ kind: "WAIT_KIND_HANDLER" }));
     for (const key of ["a", "b", "c"]) await node.ask("stored/a/k", `put ${key}`);
     await until(
       async () => (await node.codeOf(`stored/a/new-${performance.now()}`, "keys")) !== "OK",
@@ -204,7 +206,6 @@ describe("a node", () => {
     expect(await node.codeOf("stored/a/k", "keep")).toBe("STORAGE_QUOTA_EXCEEDED");
     expect(await node.ask("stored/a/k", "keys")).toBe("a,b,c");
     expect(await node.letters("stored")).toEqual([]);
-    const undoing = "stored/a/undoing";
     await until(() => isRefused(undoing));
     await node.client.cancel(undoing, "undo");
     expect(await undone).toMatchObject({ code: "MESSAGE_CANCELLED" });

@@ -139,6 +139,8 @@ describe("a message that has not begun", () => {
   test("is removed at the receiver if its asker is cancelled", async () => {
     const worker = "default/job/queued0";
     await node.client.send(worker, "waits blocker", { id: "blocker" });
+    // Until its handler is open, the blocker itself counts as mail.
+    await server.called("hang/blocker");
     const result = jobs.start("chain queued 1");
     await until(async () => (await mailOf(worker)) === 1);
     await jobs.cancel("queued");
