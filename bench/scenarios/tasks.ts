@@ -1,16 +1,19 @@
 /**
  * Compares tasks with the queues of DBOS on PostgreSQL. Callers submit a small job and wait for its durable result, and check it. The
- * two systems run one after the other, on all cores. Caxton is also measured while many tasks wait in another queue.
+ * two systems run one after the other, on all cores. Caxton is also measured while many tasks wait in another queue,
+ * in short rounds that alternate with a node without them, so that a change of the machine's speed affects both.
  */
 import { join } from "node:path";
 import { freePorts } from "../harness/loopback.ts";
 import { withChild } from "../harness/child.ts";
 import { atOnce, type Call, figuresOf, type LoadFigures } from "../harness/latency.ts";
 import { peerPackages, PEERS } from "../harness/peer-packages.ts";
+import { median } from "../harness/percentile.ts";
 import { allCores } from "../harness/pinning.ts";
 import { Postgres } from "../harness/postgres.ts";
 import type { Report } from "../harness/report.ts";
 import { type RunningNode, withNode } from "../harness/running-node.ts";
+import { shuffled } from "../harness/shuffle.ts";
 import { countReaches } from "../harness/turns.ts";
 import { deployTypeScript } from "../harness/wire.ts";
 import type { PeerOptions } from "./options.ts";
@@ -22,6 +25,8 @@ const LANES = [1, 64, 512] as const;
 const POLLING_MS = { alone: 1, loaded: 10 };
 const WARM_UP_SHARE = 0.5;
 const SENDS_AT_ONCE = 500;
+/** Rounds that share the time of one measurement beside the backlog. */
+const ROUNDS = 9;
 
 export interface TasksOptions extends PeerOptions {
   readonly waiting: number;
@@ -30,26 +35,23 @@ export interface TasksOptions extends PeerOptions {
 
 type Measure = (lanes: number, seconds: number) => Promise<LoadFigures>;
 type Figures = Record<string, number>;
+type Measured = Pick<Report, "figures" | "ratios">;
 
 export async function tasks(options: TasksOptions): Promise<Omit<Report, "scenario">> {
   const { directory, cache, say } = options;
   const packages = await peerPackages("dbos", cache, say);
-  const caxton = await withNode(join(directory, "caxton"), [], (node) =>
-    measureCaxton(node, options),
-  );
+  const caxton = await measureCaxton(options);
   const postgres = new Postgres(directory, (await freePorts(1))[0]!, ["shared_buffers=1GB"]);
   await postgres.start();
   const dbos = await measureDbos(packages, postgres.url, options).finally(() => postgres.kill());
-  const figures = { ...caxton, ...dbos };
-  const ratio = (name: string, a = "caxton", b = "dbos"): number =>
-    figures[`${a}_${name}`]! / figures[`${b}_${name}`]!;
+  const figures = { ...caxton.figures, ...dbos };
+  const ratio = (name: string): number => figures[`caxton_${name}`]! / figures[`dbos_${name}`]!;
   return {
     figures,
     ratios: {
       tasks_of_dbos: ratio("per_second_best"),
       ...Object.fromEntries(LANES.map((n) => [`p50_to_dbos_at_${n}`, ratio(`p50_ms_at_${n}`)])),
-      tasks_beside_backlog: ratio("per_second_best", "backlog", "before"),
-      ask_p99_beside_backlog: ratio("p99_ms_at_1", "backlog_ask", "before_ask"),
+      ...caxton.ratios,
     },
     environment: {
       dbos: `SDK ${PEERS.dbos["@dbos-inc/dbos-sdk"]} on PostgreSQL ${postgres.version}`,
@@ -75,33 +77,75 @@ async function measureDbos(packages: string, url: string, options: TasksOptions)
   return { ...alone, ...(await at(POLLING_MS.loaded, LANES.slice(1))) };
 }
 
-export async function measureCaxton(node: RunningNode, options: TasksOptions): Promise<Figures> {
-  const { client, wire } = node;
-  await deployTypeScript(wire, join(BENCH, "agents/tasks-ts"));
+export function measureCaxton(options: TasksOptions): Promise<Measured> {
+  return withNode(join(options.directory, "caxton"), [], (plain) =>
+    withNode(join(options.directory, "backlog"), [], async (filled) => {
+      const agent = join(BENCH, "agents/tasks-ts");
+      await Promise.all([plain, filled].map(({ wire }) => deployTypeScript(wire, agent)));
+      return serving(plain, "double", () =>
+        serving(filled, "double", () => measureNodes(plain, filled, options)),
+      );
+    }),
+  );
+}
+
+async function measureNodes(
+  plain: RunningNode,
+  filled: RunningNode,
+  options: TasksOptions,
+): Promise<Measured> {
+  const alone = await atLanes("caxton", LANES, loadOf(plain, "double"), options);
+  // The plain node has had a long load, so this one needs optimised code too.
+  await loadOf(filled, "double")(LANES.at(-1)!, options.seconds);
+  await fillBacklog(filled, options);
+  options.say("tasks and asks, with and without the waiting tasks");
+  const loads = (queue?: string): Measure[] => [loadOf(plain, queue), loadOf(filled, queue)];
+  const served = await inRounds(loads("double"), LANES[1], "per_second", options);
+  const asked = await inRounds(loads(), 1, "p99_ms", options);
+  return {
+    figures: {
+      ...alone,
+      before_per_second_best: served.without,
+      backlog_per_second_best: served.beside,
+      before_ask_p99_ms_at_1: asked.without,
+      backlog_ask_p99_ms_at_1: asked.beside,
+      ...(await drainBacklog(filled, options)),
+    },
+    ratios: { tasks_beside_backlog: served.ratio, ask_p99_beside_backlog: asked.ratio },
+  };
+}
+
+/** Without a queue, the agent replies at once. */
+function loadOf({ client }: RunningNode, queue?: string): Measure {
   let last = 0;
-  const loadOf =
-    (queue?: string): Measure =>
-    async (lanes, seconds) => {
-      const calls = Array.from({ length: lanes }, (_, lane): Call => {
-        return async () => {
-          const n = ++last;
-          const sum = (await client.ask(`default/tasks/${lane}`, { queue, numbers: [n] })).json();
-          if (sum !== (queue === undefined ? 0 : 2 * n)) throw new Error(`a wrong result for ${n}`);
-        };
-      });
-      return figuresOf(await atOnce(seconds, calls));
-    };
-  const neighbours = async (name: string): Promise<Figures> => ({
-    ...(await atLanes(name, [LANES[1]], loadOf("double"), options)),
-    ...(await atLanes(`${name}_ask`, [1], loadOf(), options)),
-  });
-  return serving(node, "double", async () => {
-    const alone = await atLanes("caxton", LANES, loadOf("double"), options);
-    const before = await neighbours("before");
-    await fillBacklog(node, options);
-    const beside = await neighbours("backlog");
-    return { ...alone, ...before, ...beside, ...(await drainBacklog(node, options)) };
-  });
+  return async (lanes, seconds) => {
+    const calls = Array.from({ length: lanes }, (_, lane): Call => {
+      return async () => {
+        const n = ++last;
+        const sum = (await client.ask(`default/tasks/${lane}`, { queue, numbers: [n] })).json();
+        if (sum !== (queue === undefined ? 0 : 2 * n)) throw new Error(`a wrong result for ${n}`);
+      };
+    });
+    return figuresOf(await atOnce(seconds, calls));
+  };
+}
+
+/** Returns the medians of a figure without and beside the backlog, and the median of each round's ratio. */
+async function inRounds(
+  loads: readonly Measure[],
+  lanes: number,
+  figure: keyof LoadFigures,
+  { seconds }: TasksOptions,
+): Promise<Record<"without" | "beside" | "ratio", number>> {
+  const samples: [number[], number[]] = [[], []];
+  for (const load of loads) await load(lanes, seconds * WARM_UP_SHARE);
+  for (let round = 0; round < ROUNDS; round++) {
+    for (const i of shuffled(loads.length))
+      samples[i]!.push((await loads[i]!(lanes, seconds / ROUNDS))[figure]);
+  }
+  const [without, beside] = samples;
+  const ratio = median(beside.map((value, round) => value / without[round]!));
+  return { without: median(without), beside: median(beside), ratio };
 }
 
 function serving<T>({ server }: RunningNode, queue: string, work: () => Promise<T>): Promise<T> {
@@ -118,11 +162,16 @@ async function backlogOf({ client }: RunningNode): Promise<number> {
 async function fillBacklog(node: RunningNode, options: TasksOptions): Promise<void> {
   const { waiting, waitingActors, say } = options;
   say(`queueing ${waiting} tasks of ${waitingActors} actors`);
-  const numbers = Array.from({ length: waiting / waitingActors }, (_, n) => n);
+  // The shares add up to `waiting`, also if it is no multiple of `waitingActors`.
+  const numbersOf = (actor: number): number[] =>
+    Array.from({ length: Math.floor((waiting + actor) / waitingActors) }, (_, n) => n);
   for (let from = 0; from < waitingActors; from += SENDS_AT_ONCE) {
     const length = Math.min(SENDS_AT_ONCE, waitingActors - from);
     const send = (_: unknown, i: number): Promise<unknown> =>
-      node.client.send(`default/tasks/waits-${from + i}`, { queue: "backlog", numbers });
+      node.client.send(`default/tasks/waits-${from + i}`, {
+        queue: "backlog",
+        numbers: numbersOf(from + i),
+      });
     await Promise.all(Array.from({ length }, send));
   }
   await countReaches(() => backlogOf(node), waiting, "tasks wait");

@@ -5,7 +5,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, expect, test, vi } from "vitest";
-import { withNode } from "../../bench/harness/running-node.ts";
 import { measureCaxton } from "../../bench/scenarios/tasks.ts";
 import { withCaxtonCounters } from "../../bench/harness/caxton-counters.ts";
 import type { Report } from "../../bench/harness/report.ts";
@@ -253,12 +252,18 @@ test("our side of a comparison with a peer, which is fetched for that alone", as
 });
 
 test("our side of the comparison of tasks", async () => {
-  const options = { directory, cache: "", nats: [], seconds: 0.05, say: () => {} };
-  const figures = await withNode(join(directory, "tasks"), [], (node) =>
-    measureCaxton(node, { ...options, waiting: 200, waitingActors: 20 }),
-  );
+  const options = {
+    directory: join(directory, "tasks"),
+    cache: "",
+    nats: [],
+    seconds: 0.05,
+    say: () => {},
+  };
+  const { figures, ratios } = await measureCaxton({ ...options, waiting: 205, waitingActors: 20 });
   for (const name of ["caxton_per_second_best", "backlog_per_second_best", "drained_per_second"])
     expect(figures[name]).toBeGreaterThan(0);
+  for (const name of ["tasks_beside_backlog", "ask_p99_beside_backlog"])
+    expect(ratios[name]).toBeGreaterThan(0);
 });
 
 test("half of what a server can do, for a while", async () => {
