@@ -7,11 +7,13 @@ import pg from "pg";
 import { expect, onTestFinished, test } from "vitest";
 import { Postgres } from "../../bench/harness/postgres.ts";
 import { connect } from "../../sdk/client-ts/index.ts";
+import { partitionOf, textHash } from "../../src/actors/message/address.ts";
+import type { ClusterStatus } from "../../src/gen/caxton/v1/cluster.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { reservePort } from "../support/ports.ts";
 import { TaskAgent } from "../support/task-agent.ts";
 import { until } from "../support/until.ts";
-import { REPEATING, spreadOver } from "./clients.ts";
+import { PARTITIONS, PATIENTLY, REPEATING, spreadOver, statusAt } from "./clients.ts";
 
 const IDS = ["a", "b", "c"];
 const [ACTORS, ORDERS, TRANSFERS] = [20, 25, 20];
@@ -30,7 +32,13 @@ async function startCluster() {
 }
 
 test("a takeover repeats no running task, and keeps a queue's limit", async () => {
-  const { cluster, endpoints, agent } = await startCluster();
+  const { cluster, endpoints, client, agent } = await startCluster();
+  const homeOf = (name: string, { partitions }: ClusterStatus): string =>
+    partitions[partitionOf(textHash(`default/${name}`), PARTITIONS)]!.owner;
+  // The limit is kept only in the memory of the queue's home, so that node must be killed.
+  const before = await statusAt(client);
+  const names = Array.from({ length: 100 }, (_, i) => `moved${i}`);
+  const queue = names.find((name) => homeOf(name, before) === "a")!;
   const gate = Promise.withResolvers<string>();
   let [running, most] = [0, 0];
   const handler = async () => {
@@ -39,19 +47,21 @@ test("a takeover repeats no running task, and keeps a queue's limit", async () =
     running--;
   };
   const programs = [endpoints, endpoints.toReversed()].map((endpoint) => {
-    const client = connect({ endpoint, inOrder: true });
-    onTestFinished(() => client.close());
-    return agent.serve("moved", handler, { slots: 40, queueSlots: 12 }, client);
+    const own = connect({ endpoint, inOrder: true });
+    onTestFinished(() => own.close());
+    return agent.serve(queue, handler, { slots: 40, queueSlots: 12 }, own);
   });
   const keys = Array.from({ length: 24 }, (_, i) => `k${i}`);
-  for (const key of keys) await agent.send({ queue: "moved", attemptsMax: 1 }, key);
+  for (const key of keys) await agent.send({ queue, attemptsMax: 1 }, key);
   await until(() => running === 12);
+  expect(homeOf(queue, await statusAt(client))).toBe("a");
   // The partitions of two nodes move, and both programs lose their node.
   await cluster.kill("a");
   await cluster.add("d");
   await cluster.stop("c", "SIGTERM").then((directory) => rmSync(directory, { recursive: true }));
-  await until(async () => (await agent.queue("moved"))?.programs === 2);
-  expect(await agent.queue("moved")).toMatchObject({ running: 12, waiting: 12 });
+  await until(async () => (await agent.queue(queue))?.programs === 2);
+  await expect.poll(async () => homeOf(queue, await statusAt(client)), PATIENTLY).toMatch(/^[bd]$/);
+  expect(await agent.queue(queue)).toMatchObject({ running: 12, waiting: 12 });
   gate.resolve("");
   for (const key of keys) expect(await agent.outcomes(key)).toMatchObject([{ result: "" }]);
   expect([most, programs.flatMap(({ attempts }) => attempts).length]).toEqual([12, 24]);
