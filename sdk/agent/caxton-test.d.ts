@@ -134,7 +134,10 @@ declare module "caxton/test" {
   export interface NodeOptions {
     /** Values of the secrets that manifests name. */
     readonly secrets?: Readonly<Record<string, string>>;
-    /** Settings of docs/reference/configuration.md. `{ "egress.allowedAddresses": "127.0.0.1" }` lets agents call a server of the test. */
+    /**
+     * Settings of docs/reference/configuration.md. `{ "egress.allowedAddresses": "127.0.0.1" }` lets agents call a server of the test.
+     * The node starts quickly because its log is small, which limits contents to 4 MiB. `{ "storage.sizeBytesMax": "2Gi" }` gives the limits of a server.
+     */
     readonly settings?: Readonly<Record<string, string | number | boolean>>;
   }
 

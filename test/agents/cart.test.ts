@@ -11,6 +11,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { startNode } from "../../sdk/agent/testing/index.ts";
+import { reservePort } from "../support/ports.ts";
 import { ROOT } from "./modules.ts";
 
 const CART = join(ROOT, "examples/cart");
@@ -23,7 +24,7 @@ const changed = mkdtempSync(join(tmpdir(), "caxton-cart-"));
 
 beforeAll(async () => {
   symlinkSync(join(ROOT, "node_modules"), join(changed, "node_modules"));
-  node = await startNode();
+  node = await startNode({ settings: { "api.rest.port": await reservePort() } });
   await node.deploy(CART);
 });
 

@@ -200,7 +200,10 @@ class LocalNode implements TestNode {
   async restart(): Promise<void> {
     const directory = await newDirectory();
     this.#running.crash(directory);
-    this.#endings.push(this.#running.end());
+    const ending = this.#running.end();
+    this.#endings.push(ending);
+    // Otherwise the old server would still listen there.
+    if (this.#setup.sets.some((set) => /\.port=(?!0$)/.test(set))) await ending;
     this.#running = await Incarnation.start(directory, this.#setup);
   }
 
