@@ -321,6 +321,8 @@ export class QueueServer implements TaskServer {
   #check(): void {
     const nowMs = performance.now();
     const leaseMs = this.#leaseMs;
+    // A large task may still be arriving from before the freeze, and would pass for a new one.
+    if (nowMs - this.#checkedMs > leaseMs) this.#giveUp();
     // A process that was busy reads its sockets first.
     const wasBusy = nowMs - this.#checkedMs > 2 * CHECK_MS && !this.#wasBusy;
     [this.#readMs, this.#checkedMs, this.#wasBusy] = [this.#checkedMs, nowMs, wasBusy];
