@@ -53,12 +53,13 @@ type TaskServiceClient interface {
 	//  3. aborts a handler at `stop`, and when `lease_ms` have passed since its task or its newest `renewed` arrived. If the
 	//     handler then fails, the report is INTERRUPTED. It starts no handler for a task that may have arrived more than half of
 	//     `lease_ms` ago, such as while the program was frozen, unless the lease has been renewed since. It waits
-	//     for that renewal, or ends the stream and ignores its tasks. An aborted task is INTERRUPTED even if it has not begun.
+	//     for that renewal, or ends the stream and ignores its tasks. A task that has not begun is INTERRUPTED only after `stop`.
+	//     A program that aborts keeps it in `held` until `done`.
 	//  4. opens another stream, to any node, when the stream ends or has brought no response for half of `lease_ms`. It
 	//     ignores the old stream from then on, and writes the unanswered final reports again. It gives up only if the error
 	//     is neither retryable nor one of the connection, and a new token does not help.
 	//  5. stops by setting `draining`. When all final reports are answered, it sends `done` and closes its side, and starts no
-	//     further task.
+	//     further task. If no node answers in time, it ends the stream without `done`.
 	ServeTasks(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ServeTasksRequest, ServeTasksResponse], error)
 	// Lists the queues that have tasks or programs.
 	ListQueues(ctx context.Context, in *ListQueuesRequest, opts ...grpc.CallOption) (*ListQueuesResponse, error)
@@ -136,12 +137,13 @@ type TaskServiceServer interface {
 	//  3. aborts a handler at `stop`, and when `lease_ms` have passed since its task or its newest `renewed` arrived. If the
 	//     handler then fails, the report is INTERRUPTED. It starts no handler for a task that may have arrived more than half of
 	//     `lease_ms` ago, such as while the program was frozen, unless the lease has been renewed since. It waits
-	//     for that renewal, or ends the stream and ignores its tasks. An aborted task is INTERRUPTED even if it has not begun.
+	//     for that renewal, or ends the stream and ignores its tasks. A task that has not begun is INTERRUPTED only after `stop`.
+	//     A program that aborts keeps it in `held` until `done`.
 	//  4. opens another stream, to any node, when the stream ends or has brought no response for half of `lease_ms`. It
 	//     ignores the old stream from then on, and writes the unanswered final reports again. It gives up only if the error
 	//     is neither retryable nor one of the connection, and a new token does not help.
 	//  5. stops by setting `draining`. When all final reports are answered, it sends `done` and closes its side, and starts no
-	//     further task.
+	//     further task. If no node answers in time, it ends the stream without `done`.
 	ServeTasks(grpc.BidiStreamingServer[ServeTasksRequest, ServeTasksResponse]) error
 	// Lists the queues that have tasks or programs.
 	ListQueues(context.Context, *ListQueuesRequest) (*ListQueuesResponse, error)
