@@ -51,7 +51,12 @@ export function replyWith(headers: object): string {
 export const bearer = (token: string) => ({ authorization: `Bearer ${token}` });
 
 /** `line` is a method and a path. */
-export function callAt(port: number, line: string, headers: Record<string, string> = {}) {
+export function callAt(
+  port: number,
+  line: string,
+  headers: Record<string, string> = {},
+  body?: Buffer,
+) {
   const [method, path] = line.split(" ");
   return new Promise<Answer>((resolve, reject) => {
     const sent = request({ host: "127.0.0.1", port, method, path, headers }, (response) => {
@@ -60,6 +65,6 @@ export function callAt(port: number, line: string, headers: Record<string, strin
         resolve({ status: response.statusCode!, headers: response.headers, text, json });
       }, reject);
     });
-    sent.on("error", reject).end();
+    sent.on("error", reject).end(body);
   });
 }

@@ -38,7 +38,7 @@ beforeAll(async () => {
   await until(async () => (await admin.node.getVersion({})).clusterVersion >= 5);
   const http = [
     { path: "/me", users: ["default"], key: "{user}" },
-    { path: "/shared", users: ["default"], key: "shared", cancellable: true },
+    { path: "/shared", users: ["default"], key: "shared", cancellable: true, bodyBytesMax: 1e6 },
     { path: "/staff", key: "ada" },
   ];
   await deployMirror(admin, "shop/web", { http, subscribe: ["shop.news"] });
@@ -88,16 +88,28 @@ test("a route takes the users of the issuers that it names, and gives them nothi
 test("a user cancels only their own requests, also while the actor is busy with one", async () => {
   const [ada, bob] = await Promise.all([staff.mint({ sub: "ada" }), staff.mint({ sub: "bob" })]);
   const { restPort } = cluster.node("b").server;
-  const ask = (token: string, id: string) =>
-    callAt(restPort, `POST ${BASE}/shared?wait`, { ...bearer(token), "caxton-request-id": id });
+  const ask = (token: string, id: string, body?: Buffer) =>
+    callAt(
+      restPort,
+      `POST ${BASE}/shared?wait`,
+      { ...bearer(token), "caxton-request-id": id },
+      body,
+    );
   const url = `http://127.0.0.1:${cluster.node("a").server.restPort}${BASE}/shared`;
   const stop = (token: string, id: string) => cancel(url, id, { headers: bearer(token) });
   const actor = () => callers.admin.actors.getActor({ address: "shop/web/shared" });
-  const [running, waiting] = [crypto.randomUUID(), crypto.randomUUID()];
+  const [running, waiting, inParts] = [
+    crypto.randomUUID(),
+    crypto.randomUUID(),
+    crypto.randomUUID(),
+  ];
   const asked = [ask(ada, running)];
   await expect.poll(async () => (await actor()).waits).not.toEqual([]);
-  asked.push(ask(bob, waiting));
-  await expect.poll(async () => (await actor()).actor!.mailboxMessages).toBe(1);
+  asked.push(ask(bob, waiting), ask(bob, inParts, Buffer.alloc(1e6)));
+  await expect.poll(async () => (await actor()).actor!.mailboxMessages).toBe(2);
+  const atUpload = `http://127.0.0.1:${restPort}${BASE}/shared`;
+  expect(await cancel(atUpload, inParts, { headers: bearer(ada) })).toBe("not-found");
+  expect([await stop(ada, inParts), await stop(bob, inParts)]).toEqual(["not-found", "removed"]);
   expect([await stop(bob, running), await stop(ada, waiting)]).toEqual(["not-found", "not-found"]);
   await expect(cancel(url, running)).rejects.toMatchObject({ code: "UNAUTHENTICATED" });
   expect([await stop(bob, waiting), await stop(ada, running)]).toEqual(["removed", "stopping"]);
