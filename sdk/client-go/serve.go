@@ -82,7 +82,7 @@ func LogTo(logger *slog.Logger) ServeOption { return func(s *serveSettings) { s.
 // Serve runs the tasks of a queue, whose name has the form namespace/name, each in a goroutine of its own.
 //
 // When ctx ends, Serve takes no further tasks, and returns nil once the running ones have ended and their results are
-// durable. If no node confirms the results within a lease, or within 5 seconds once [AbortAfter] has passed, it drops
+// durable. If no node confirms a result within a lease, or within 5 seconds once [AbortAfter] has passed, it drops
 // them with a warning. [Client.Close] cancels the handlers, and lets Serve return nil at once. Until then, Serve waits
 // for any outage, and fails only if a node refuses the program for good, such as for a missing permission.
 func (c *Client) Serve(ctx context.Context, queue string, handler TaskHandler, options ...ServeOption) error {
@@ -282,6 +282,8 @@ func (q *queueServer) received(response *caxtonv1.ServeTasksResponse) {
 		if attempt := q.attempts[lease]; attempt != nil {
 			attempt.abort(nil)
 			delete(q.attempts, lease)
+			// A stop waits for as long as its reports make progress.
+			q.idleSince = time.Time{}
 		}
 	}
 }

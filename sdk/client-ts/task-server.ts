@@ -58,7 +58,7 @@ export interface TaskServer {
   readonly closed: Promise<void>;
   /**
    * Takes no further tasks, and resolves when the running ones have ended and their results are durable. `abort` also aborts their signals.
-   * If no node confirms the results within a lease, or within 5 s with `abort`, it drops them with a warning.
+   * If no node confirms a result for a lease, or for 5 s with `abort`, it drops the rest with a warning.
    */
   stop(options?: { readonly abort?: boolean }): Promise<void>;
 }
@@ -282,6 +282,8 @@ export class QueueServer implements TaskServer {
     const attempt = this.#attempts.get(lease);
     this.#attempts.delete(lease);
     if (attempt !== undefined) this.#written.delete(attempt);
+    // A stop waits for as long as its reports make progress.
+    this.#idleMs = undefined;
     return attempt;
   }
 

@@ -107,6 +107,8 @@ class Leases:
         for lease in [*response.accepted, *response.refused]:
             self.attempts.pop(lease, None)
             self._written.discard(lease)
+            # A stop waits for as long as its reports make progress.
+            self._idle = math.inf
         return late
 
     def report(self, report: TaskReport) -> None:

@@ -108,7 +108,7 @@ public final class TaskServer implements AutoCloseable {
 
   /**
    * Takes no further tasks, and returns when the running ones have ended and their results are
-   * durable. If no node confirms the results within a lease, it drops them with a warning. A
+   * durable. If no node confirms a result within a lease, it drops them with a warning. A
    * handler must not call it, because it would wait for itself.
    */
   @Override
@@ -351,6 +351,10 @@ public final class TaskServer implements AutoCloseable {
           admitted.complete(null);
         }
         long late = leases.answered(response, offer.getLeaseMs() == 0 ? BROKEN_LEASE : lease);
+        // A stop waits for as long as its reports make progress.
+        if (response.getAcceptedCount() + response.getRefusedCount() > 0) {
+          busyNs = System.nanoTime();
+        }
         if (late > 0) {
           String why = " results may have come too late: their leases had lapsed";
           LOG.log(Level.WARNING, queue + ": " + late + why);
