@@ -241,6 +241,9 @@ test("a notification that overtakes its call cancels it", async () => {
   const params = { name: "shop_order", arguments: { customer: "overtaken", item: "slow" } };
   const response = await post({ id: 1, method: "tools/call", params });
   expect(await response.text()).toContain("MESSAGE_CANCELLED");
+  // A client that has reconnected uses the id again.
+  params.arguments.item = "tea";
+  expect(await (await post({ id: 1, method: "tools/call", params })).text()).toContain('"order":1');
 });
 
 test.each(["auto", "legacy"] as const)(

@@ -24,6 +24,8 @@ export interface RpcExchange {
   readonly messages: GuardedMethods<MessageServiceService>;
   readonly call: IncomingCall;
   readonly body: Buffer;
+  /** `performance.now()` before the body was read. */
+  readonly beganMs: number;
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
 }

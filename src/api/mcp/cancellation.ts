@@ -5,20 +5,23 @@
  * Owns the calls of earlier clients that are in flight on this node, and the notifications that have come before their calls.
  */
 import { LruCache } from "../../base/collections/lru-cache.ts";
-import { ensureError } from "../../base/errors.ts";
+import { CaxtonError, ensureError } from "../../base/errors.ts";
 import type { RpcExchange } from "../json-rpc/json-rpc.ts";
 
 export const SESSION_HEADER = "mcp-session-id";
 /** Enough for about 20,000 keys. */
 const AHEAD_LENGTH_MAX = 1_000_000;
 const KEY_LENGTH_MAX = 1000;
+/** Time in which such a notification's request must begin. A client that reconnects may use its session's ids again later. */
+const AHEAD_MS_MAX = 2000;
+const CANCELLED_AHEAD = "The call was cancelled before it began.";
 
-/** Calls `cancel` if the client cancels, until the returned function is called. */
+/** Calls `cancel` if the client cancels, until the returned function is called. Throws MESSAGE_CANCELLED if it has already. */
 export type WatchCancellation = (cancel: () => Promise<unknown>) => () => void;
 
 const calls = new Map<string, () => void>();
-/** A notification can overtake a long request, and a session never uses an id again. */
-const ahead = new LruCache<string, true>(AHEAD_LENGTH_MAX);
+/** Times of the notifications without a call. One can overtake a long request. */
+const ahead = new LruCache<string, number>(AHEAD_LENGTH_MAX);
 
 /** The key includes the caller's name, so that a session's id is of no use to another caller. */
 function keyOf({ call, request }: RpcExchange, requestId: unknown): string | undefined {
@@ -37,9 +40,9 @@ function loggingFailure({ api }: RpcExchange, cancel: () => Promise<unknown>): (
 export function byDisconnect(exchange: RpcExchange): WatchCancellation {
   return (cancel) => {
     const { response } = exchange;
+    if (response.closed) throw new CaxtonError("MESSAGE_CANCELLED", CANCELLED_AHEAD);
     const listener = loggingFailure(exchange, cancel);
-    if (response.closed) listener();
-    else response.once("close", listener);
+    response.once("close", listener);
     return () => response.off("close", listener);
   };
 }
@@ -48,9 +51,11 @@ export function byNotification(exchange: RpcExchange, requestId: unknown): Watch
   return (cancel) => {
     const key = keyOf(exchange, requestId);
     if (key === undefined) return () => undefined;
-    const listener = loggingFailure(exchange, cancel);
-    if (ahead.get(key)) listener();
-    else calls.set(key, listener);
+    const notifiedMs = ahead.get(key) ?? -Infinity;
+    ahead.delete(key);
+    if (exchange.beganMs < notifiedMs + AHEAD_MS_MAX)
+      throw new CaxtonError("MESSAGE_CANCELLED", CANCELLED_AHEAD);
+    calls.set(key, loggingFailure(exchange, cancel));
     return () => calls.delete(key);
   };
 }
@@ -61,5 +66,5 @@ export function notifyCancelled(exchange: RpcExchange, requestId: unknown): void
   if (key === undefined) return;
   const listener = calls.get(key);
   if (listener !== undefined) listener();
-  else if (key.length <= KEY_LENGTH_MAX) ahead.set(key, true, key.length);
+  else if (key.length <= KEY_LENGTH_MAX) ahead.set(key, performance.now(), key.length);
 }

@@ -111,16 +111,16 @@ export async function callTool(options: ToolCall): Promise<JsonObject> {
     const { id, receiver } = message;
     const ask = (conversationId = ""): Promise<AskResponse> =>
       messages.ask({ message: { ...message, conversationId }, timeoutMs: CALL_TIMEOUT_MS }, call);
-    // Ephemeral agents can't send parts.
-    const asking =
-      onPart === undefined || agent.durability === "ephemeral"
-        ? ask()
-        : askWithParts({ ...options, message, onPart }, () => ask(id));
     const cancel = (): Promise<unknown> =>
       messages.cancelMessage(CancelMessageRequest.create({ receiver, id }), call);
     // Clients also cancel when they time out. One that has chosen an id may come back for the result.
     const isCancellable = tool.cancellable === true && chosenId === undefined;
     const unwatch = isCancellable ? options.watch(cancel) : undefined;
+    // Ephemeral agents can't send parts.
+    const asking =
+      onPart === undefined || agent.durability === "ephemeral"
+        ? ask()
+        : askWithParts({ ...options, message, onPart }, () => ask(id));
     const { reply } = await api.openCalls.untilStopped(asking).finally(unwatch);
     return resultOf(reply!);
   } catch (error) {

@@ -77,6 +77,7 @@ function rpcRoute(services: readonly ApiService[]): Route {
     const endpoint = mcpEndpoint(url) ?? a2aEndpoint(url);
     if (endpoint === undefined) return undefined;
     const { name, protocol, verb, answer } = endpoint;
+    const beganMs = performance.now();
     return recorded(exchange, name, async (record) => {
       const { method = "" } = request;
       if (method !== verb) throw new MethodNotAllowed(method, request.url ?? "", [verb]);
@@ -86,7 +87,7 @@ function rpcRoute(services: readonly ApiService[]): Route {
       });
       checkJsonValues("Ask", body, api.config);
       if (api.openCalls.isDraining) throw nodeIsStopping({ retryAfterMs: RETRY_AFTER_STOP_MS });
-      await answer({ api, messages, call, body, request, response });
+      await answer({ api, messages, call, body, beganMs, request, response });
     });
   };
 }
