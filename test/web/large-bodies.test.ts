@@ -187,6 +187,21 @@ test("cancels a request whose body waits for a busy actor, or behind another bod
   expect(await (await post("/any", "stopped", "")).json()).toMatchObject({ handled: 2 });
 });
 
+test("cancels a request together with its retries", async () => {
+  const id = randomUUID();
+  const send = (body: Buffer | string) =>
+    post("/wait", "retried", body, { "caxton-request-id": id });
+  const actor = () => node.client.actors.getActor({ address: "default/big/retried" });
+  const responses = [send("")];
+  await until(async () => (await state("retried", "path")) !== undefined);
+  responses.push(send(""), send(Buffer.alloc(MB)));
+  await until(async () => (await actor()).actor!.mailboxMessages === 2);
+  const cancelled = await post("/any", "retried", "", { "caxton-cancel-request": id });
+  expect(await cancelled.json()).toEqual({ outcome: "stopping" });
+  for (const response of await Promise.all(responses))
+    expect(await response.json()).toMatchObject({ code: "MESSAGE_CANCELLED" });
+});
+
 test("counts the bodies that wait for their actor against receivingBytesMax", async () => {
   const waiting = post("/wait", "crowd", "");
   await until(async () => (await state("crowd", "path")) !== undefined);

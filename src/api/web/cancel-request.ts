@@ -35,9 +35,10 @@ export function cancelRequest(
   // Neither a rate limit nor requestsMax may keep a caller from stopping its work.
   return api.pipeline.run({ ...access, isUnmetered: true }, call, async () => {
     const input = { receiver, id, sender: client, isOfRoute: true };
-    const outcome = bodies.cancel(message, id)
-      ? "removed"
-      : await api.openCalls.untilStopped(api.kernel.messages.cancel(input));
+    const hadUpload = bodies.cancel(message, id);
+    // The upload may be the retry of a request that its actor has.
+    const atActor = await api.openCalls.untilStopped(api.kernel.messages.cancel(input));
+    const outcome = hadUpload && atActor === "not-found" ? "removed" : atActor;
     return {
       status: 200,
       headers: { "content-type": "application/json", "cache-control": "no-store" },

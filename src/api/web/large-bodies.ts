@@ -69,23 +69,18 @@ export class LargeBodies {
     this.#api = api;
   }
 
-  /** Ends the upload of a request with this id. Returns false if this node has none. */
+  /** Ends the uploads of the caller's requests with this id. Returns false if this node has none. */
   cancel({ receiver, client }: AskInput, id: string): boolean {
-    const upload = this.#uploads
-      .values()
-      .find(
-        ({ request }) =>
-          request.receiver === receiver &&
-          request.client === client &&
-          request.headers?.[REQUEST_ID_HEADER] === id,
-      );
-    upload?.cancellation.abort(
-      new CaxtonError(
-        "MESSAGE_CANCELLED",
-        "The request was cancelled before its actor had the body.",
-      ),
-    );
-    return upload !== undefined && this.#uploads.delete(upload);
+    const before = this.#uploads.size;
+    for (const upload of this.#uploads) {
+      const { request, cancellation } = upload;
+      if (request.receiver !== receiver || request.client !== client) continue;
+      if (request.headers?.[REQUEST_ID_HEADER] !== id) continue;
+      const text = "The request was cancelled before its actor had the body.";
+      cancellation.abort(new CaxtonError("MESSAGE_CANCELLED", text));
+      this.#uploads.delete(upload);
+    }
+    return this.#uploads.size < before;
   }
 
   /** Calls `ask` with a message that fits. If this rejects before that call, the agent has seen nothing of the request. */

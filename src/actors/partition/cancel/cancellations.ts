@@ -99,8 +99,13 @@ export class Cancellations {
       targetsMax: Infinity,
       mayBeInPage: input.isOfRoute !== true && idOf?.().entry?.wantsReply !== true,
       found: (targets) => {
+        // The retries of a request to a route have the same id. Each needs an entry of its own.
+        const hasMore = !(targets instanceof Error) && targets.filter(isUncancelled).length > 1;
         const result = this.#decide(input, targets, idOf);
-        frames.afterCommit(() => answer(result));
+        frames.afterCommit(() => {
+          if (hasMore && typeof result === "string") this.#later(() => this.cancel(input, answer));
+          else answer(result);
+        });
       },
     });
   }
@@ -127,9 +132,10 @@ export class Cancellations {
       return { code: "INVALID_ARGUMENT", reason };
     }
     if (targets.length > 0) {
-      const target = targets.find(({ handler }) => handler?.isCancelled !== true);
+      // Waiting messages come first, so that none of them begins when the handler has ended.
+      const target = targets.findLast(isUncancelled);
       if (target !== undefined) this.#write({ actor, message: target.seq });
-      return target?.message === undefined ? "stopping" : "removed";
+      return targets.some(({ handler }) => handler) ? "stopping" : "removed";
     }
     const share = host.state.agents.get(agentOf(actor));
     if (share === undefined)
@@ -207,9 +213,13 @@ export class Cancellations {
         damage = result;
         ports.damaged(search.address, result);
       }
-      this.#jobs.push(() => this.#goOn(search, damage));
-      ports.schedule();
+      this.#later(() => this.#goOn(search, damage));
     });
+  }
+
+  #later(job: () => void): void {
+    this.#jobs.push(job);
+    this.#host.ports.schedule();
   }
 
   #goOn(search: Search, damage: Error | undefined): void {
@@ -249,6 +259,10 @@ export class Cancellations {
     };
     frames.whenSpace(2 * SMALL_ENTRY_BYTES, write);
   }
+}
+
+function isUncancelled({ handler }: Target): boolean {
+  return handler?.isCancelled !== true;
 }
 
 /** Whether the mailbox's next page must be loaded first: to reach the message, or to leave two messages in the front, of which one may be running. */
