@@ -122,7 +122,8 @@ test.for(CASES)(
     const sets = [...SETS, ...(engine === "jetstream" ? await jetStreamSets() : [])];
     const isVersion8 = commit === CHECKPOINT_11;
     const isVersion10 = commit === CHECKPOINT_13;
-    const isVersion11 = commit === CHECKPOINT_14;
+    // Version 12 stores more of the open HTTP calls that these data have.
+    const isVersion11 = commit === CHECKPOINT_14 || commit === CHECKPOINT_15;
     const options = {
       directory: temporaryDirectory(),
       sets: sets.concat(

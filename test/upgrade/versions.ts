@@ -30,8 +30,8 @@ export const CHECKPOINT_12 = "a5e7b386";
 export const CHECKPOINT_13 = "6292ce0c";
 /** Checkpoints of version 14, and cancellations (cluster version 11). */
 export const CHECKPOINT_14 = "c05d058f";
-/** Checkpoints of version 15, and tasks (cluster version 12). */
-export const CHECKPOINT_15 = "884fa7f4";
+/** Checkpoints of version 15, tasks, and times in the keys of HTTP calls (cluster version 12). */
+export const CHECKPOINT_15 = "1ee0eadd";
 
 export const RELEASES = [OLDEST, CLUSTER_VERSION_1, PREVIOUS] as const;
 /** One commit for each stored format that is not the format of a release. */

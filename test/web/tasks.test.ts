@@ -301,7 +301,11 @@ describe("open tasks end with their actor's memory", () => {
         const { tasks, effects } = await actors().revertActor({ address, to });
         expect([tasks, effects[0]]).toMatchObject([
           2,
-          { kind: LastingEffectKind.TASK, target: "reverted" },
+          {
+            kind: LastingEffectKind.TASK,
+            target: "reverted",
+            messageId: expect.stringMatching(/^\w{22}-\d{13}$/),
+          },
         ]);
       },
     ],

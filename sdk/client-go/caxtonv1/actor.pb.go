@@ -1610,7 +1610,7 @@ type LastingEffect struct {
 	AtMs  int64                  `protobuf:"varint,3,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
 	// The receiver, the topic, the queue, or the method and the URL.
 	Target string `protobuf:"bytes,4,opt,name=target,proto3" json:"target,omitempty"`
-	// Empty for an event. An HTTP call has it as its Idempotency-Key, unless the agent sets another one.
+	// Empty for an event. For an HTTP call or a task it is the idempotency key, unless the agent sets another one.
 	MessageId     string `protobuf:"bytes,5,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

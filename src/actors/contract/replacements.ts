@@ -9,7 +9,7 @@ export interface LastingEffect {
   readonly atMs: number;
   /** The receiver, the topic, the queue, or the method and the URL. */
   readonly target: string;
-  /** Empty for an event. For an HTTP call, this is the `Idempotency-Key`. */
+  /** Empty for an event. For an HTTP call or a task, this is the idempotency key that the node gives it. */
   readonly messageId: string;
 }
 

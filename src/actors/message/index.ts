@@ -101,7 +101,7 @@ export {
   PART_BYTES_DEFAULT,
   PART_BYTES_HEADER,
 } from "./large-bodies.ts";
-export { messageIdPrefix } from "./message-id.ts";
+export { idempotencyKeyOf, messageIdPrefix } from "./message-id.ts";
 export type { Message } from "./message.ts";
 export { type AfterRestore, doubtUntilMs, OLD_WORK_HEADER, type Resumption } from "./old-work.ts";
 export { ASK_AT_DEADLINE, TIMER_AT_DUE, TIMER_AT_PAYLOAD } from "./older-effects.ts";

@@ -5,12 +5,14 @@ import { tracedEffect } from "../views/logged-effects.ts";
 import {
   effectOffsets,
   envelopeParts,
+  idempotencyKeyOf,
   plainAddress,
   sentMessageAt,
   servedByNode,
   TASK_ADDRESS,
 } from "../../actors/message/index.ts";
 import type { ReplacementOrigin } from "../../actors/partition/index.ts";
+import { supports } from "../../base/cluster-version.ts";
 import type { Past } from "../rebuild/past.ts";
 import type { LoggedStep } from "../rebuild/steps.ts";
 import { isAtRest } from "./copy-actor.ts";
@@ -46,8 +48,12 @@ export async function* takenBack(
       const effect = lastingEffect(step.effects, at);
       if (effect === undefined) continue;
       counts[effect.kind]++;
-      if (effect.kind !== "reply")
-        effects.push({ ...effect, turn: walk.turn, atMs: step.fields.nowMs });
+      const { nowMs: atMs } = step.fields;
+      const isKeyed =
+        (effect.kind === "http" || effect.kind === "task") &&
+        supports(walk.partition.clusterVersion, "timedCallKeys");
+      const messageId = isKeyed ? idempotencyKeyOf(effect.messageId, atMs) : effect.messageId;
+      if (effect.kind !== "reply") effects.push({ ...effect, messageId, turn: walk.turn, atMs });
       if (effects.length > LISTED_EFFECTS_MAX) effects.shift();
     }
   }

@@ -522,7 +522,7 @@ export interface LastingEffect {
   atMs: number;
   /** The receiver, the topic, the queue, or the method and the URL. */
   target: string;
-  /** Empty for an event. An HTTP call has it as its Idempotency-Key, unless the agent sets another one. */
+  /** Empty for an event. For an HTTP call or a task it is the idempotency key, unless the agent sets another one. */
   messageId: string;
 }
 
