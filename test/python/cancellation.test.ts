@@ -27,6 +27,7 @@ test("each task of a handler is cancelled once, so that its cleanup finishes", a
 });
 
 test.for([
+  ["the body of an `async with` in one line", "line", []],
   ["the entering of an `async with`, except in a finally block", "enter", ["left"]],
   ["the code after an except block whose ask has failed", "leak", []],
   ["the code that only an except block leads to, after a failed ask", "after", []],

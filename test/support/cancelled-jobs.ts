@@ -4,6 +4,7 @@ import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, test } from "vitest";
 import type { CaxtonClient } from "../../sdk/client-ts/index.ts";
+import { WaitKind } from "../../src/gen/caxton/v1/actor.ts";
 import { CancelOutcome } from "../../src/gen/caxton/v1/message.ts";
 import { type KitNode, manifestOf } from "../web/kit-node.ts";
 import { until } from "./until.ts";
@@ -71,6 +72,22 @@ export async function onMessage({ text, headers }, ctx) {
       if (argument === "long") for (let i = 0; i < 1e6; i++);
       throw argument === "terminal" ? new TerminalError("botched") : new Error("botched", { cause });
     }
+  }
+  if (verb === "parallel") {
+    const step = async (path) => {
+      try { await fetch(url("hang")); } catch (error) {
+        if ((await fetch(url(path))).status !== 200) throw new Error("botched " + path);
+        await note(path);
+        throw error;
+      }
+    };
+    const steps = Promise.all([step("gate-a"), step("gate-b")]);
+    return argument === "partial" ? steps.catch(() => "partial") : steps;
+  }
+  if (verb === "beside") {
+    const refund = async () => { await fetch(url("gate")); await fetch(url("undo")); await note("refunded"); };
+    await Promise.all([ctx.shield(refund), fetch(url("hang"))]);
+    return "shipped";
   }
   if (verb === "wrap") {
     const work = () => call(url("hang"), 1);
@@ -219,6 +236,21 @@ async def handle(message, ctx):
             for _ in range(1_000_000 if argument == "long" else 0):
                 pass
             raise (caxton.TerminalError if argument == "terminal" else ValueError)("botched")
+    if verb == "parallel":
+        async def book(path):
+            try:
+                await fetch("hang")
+            except asyncio.CancelledError:
+                if (await fetch(path)).status != 200:
+                    raise ValueError(f"botched {path}")
+                await note(path)
+                raise
+        try:
+            await asyncio.gather(book("gate-a"), book("gate-b"))
+        except asyncio.CancelledError:
+            if argument != "partial":
+                raise
+            return "partial"
     if verb in ("shield", "saga", "release", "second", "last", "nested", "standard"):
         async def pay():
             await fetch("hang")
@@ -262,6 +294,23 @@ async def handle(message, ctx):
             except ValueError:
                 await asyncio.gather(pay())
         await fetch("late")
+    if verb == "line":
+        async with asyncio.Lock(): await fetch("hang")
+    if verb == "beside":
+        async def refund():
+            with ctx.shield():
+                await fetch("gate")
+                await fetch("undo")
+                await note("refunded")
+        async def ship():
+            await fetch("hang")
+        if argument == "gather":
+            await asyncio.gather(refund(), ship())
+        else:
+            async with asyncio.TaskGroup() as group:
+                group.create_task(refund())
+                group.create_task(ship())
+        return "shipped"
     if verb == "enter":
         @contextlib.asynccontextmanager
         async def entered(path):
@@ -472,6 +521,58 @@ export function testCancellation(node: KitNode, jobs: Jobs): void {
       expect.stringMatching(/^MESSAGE_CANCELLED: the compensation .* has failed: .*botched/s),
     ]);
   });
+
+  test.for([
+    ["both", [200, 200], undefined],
+    ["partial", [200, 200], undefined],
+    ["first", [400, 200], "botched gate-a"],
+    ["last", [200, 400], "botched gate-b"],
+    ["partial", [200, 400], "botched gate-b"],
+    ["hanging", [200], "Unfinished: an HTTP call to 127.0.0.1:"],
+  ] as const)(
+    "a handler ends with the last of its parallel compensations (%s, %j)",
+    async ([how, statuses, failure]) => {
+      const [name, agent] = [`${how}${statuses.join("")}`, how === "hanging" ? "parallel" : "job"];
+      if (how === "hanging") await jobs.deploy(agent, { cancelGraceMs: 3000 });
+      const result = jobs.cancelled(`parallel ${name} ${how}`, agent, 2);
+      const address = `default/${agent}/${name}-lead`;
+      const gates = ["gate-a", "gate-b"];
+      const calls = await Promise.all(gates.map((gate) => server.called(`${gate}/${name}`)));
+      calls[0]!.writeHead(statuses[0]).end();
+      if (statuses[0] === 200 && how !== "hanging")
+        await until(async () => (await jobs.notes(name, agent)).length > 0);
+      // The first branch has its last answer when only the call of the second one is left.
+      await until(async () => {
+        const { waits } = await node.client.actors.getActor({ address });
+        return waits.filter(({ kind }) => kind !== WaitKind.HANDLER).length <= 1;
+      });
+      if (statuses[1] !== undefined) calls[1]!.writeHead(statuses[1]).end();
+      if (failure === undefined && how === "partial") expect(await result).toBe("partial");
+      else
+        expect(await result).toMatchObject({
+          ...CANCELLED,
+          message: expect.stringContaining(failure ?? ""),
+        });
+      if (how !== "hanging")
+        expect(await jobs.notes(name)).toEqual(gates.filter((_, i) => statuses[i] === 200));
+      const letters = await jobs.deadLetters(agent);
+      expect(letters.includes(`${CANCELLED.code} ${name}`)).toBe(failure !== undefined);
+    },
+  );
+
+  test.each(jobs.language === "python" ? ["gather", "group"] : ["gather"])(
+    "shielded code finishes beside work that is cancelled, and the handler does not succeed (%s)",
+    async (how) => {
+      const gate = server.called(`gate/${how}`);
+      const result = jobs.start(`beside ${how} ${how}`);
+      await Promise.all([gate, server.called(`hang/${how}`)]);
+      await jobs.cancel(how);
+      await server.closed(`hang/${how}`);
+      (await gate).end();
+      expect(await result).toMatchObject(CANCELLED);
+      expect(await jobs.notes(how)).toEqual(["refunded"]);
+    },
+  );
 
   const verbs = ["shield", "saga", "release", "second"];
   if (jobs.language === "python") verbs.push("last", "nested", "standard");

@@ -21,18 +21,37 @@ export function runFor(owner: Handler | Shield | undefined): void {
 export function rejectFor(owner: Handler | Shield | undefined, error: unknown): void {
   runFor(owner);
   const cancellation = (owner as Partial<Handler> | undefined)?.cancellation;
-  if (cancellation !== undefined && !cancellation.hasCompensated) cancellation.stoppedBy = error;
+  if (cancellation === undefined) return;
+  cancellation.rejections.add(error);
+  if (!cancellation.hasCompensated) cancellation.stoppedBy = error;
 }
 
 /** Begins shielded code. Returns undefined at the top level of the program. */
 export function enterShield(): Shield | undefined {
   if (!isInTurn()) return undefined;
   const shield = { shielded: chainHandler(), outer: chain.owner };
+  shield.shielded.shields = (shield.shielded.shields ?? 0) + 1;
   runFor(shield);
   return shield;
 }
 
-/** Called when shielded code ends or pauses, because its caller goes on then. Returns `value`. */
+/** Called when shielded code throws. Returns `error`. */
+export function failShield(shield: Shield | undefined, error: unknown): unknown {
+  const cancellation = shield?.shielded.cancellation;
+  // Shielded code around it may handle the error.
+  const isOutermost = shield?.outer === undefined || !("shielded" in shield.outer);
+  if (isOutermost && cancellation?.rejections.has(error) === false)
+    cancellation.failures.push(error);
+  return error;
+}
+
+/** Called when shielded code has ended. Returns `value`. */
+export function endShield(shield: Shield | undefined, value?: unknown): unknown {
+  if (shield !== undefined) shield.shielded.shields!--;
+  return leaveShield(shield, value);
+}
+
+/** Called when shielded code pauses, because its caller goes on then. Returns `value`. */
 export function leaveShield(shield: Shield | undefined, value?: unknown): unknown {
   if (shield !== undefined) chain.owner = shield.outer;
   return value;
@@ -73,11 +92,20 @@ export function shieldSteps(shield: Shield | undefined, source: Source): Source 
 
 export function runShielded<T>(code: () => T): T {
   const shield = enterShield();
+  const fail = (error: unknown): never => {
+    throw endShield(shield, failShield(shield, error));
+  };
+  let result: T;
   try {
-    return code();
-  } finally {
-    leaveShield(shield);
+    result = code();
+  } catch (error) {
+    return fail(error);
   }
+  // The promises of packages have methods of their own, and may begin their work in `then`.
+  if (!(result instanceof Promise) || result.constructor !== Promise)
+    return endShield(shield, result) as T;
+  const ended = result.then((value) => endShield(shield, value), fail);
+  return leaveShield(shield, ended) as T;
 }
 
 /** Wraps the argument of a `catch` or `finally` method. Those of the top level stay as they are, because they may be part of a schema. */

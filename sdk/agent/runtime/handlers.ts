@@ -46,6 +46,8 @@ type Outcome =
 
 const PENDING: Outcome = { kind: "pending" };
 const ENDED: Outcome = { kind: "ended", hasFailed: false };
+/** The host answers the sender of a handler that ends so. */
+const STOPPED: Outcome = { kind: "returned", value: undefined };
 const FAILED: Outcome = { kind: "ended", hasFailed: true };
 
 export interface Handler {
@@ -65,6 +67,8 @@ export interface Handler {
   cancellation?: Stopping | undefined;
   /** Functions that run when the message is cancelled. */
   onCancel?: Set<(error: Cancellation) => void> | undefined;
+  /** Number of its shielded blocks and functions that have begun and not ended. */
+  shields?: number;
 }
 
 interface Stopping {
@@ -73,6 +77,10 @@ interface Stopping {
   hasCompensated?: true;
   /** The last rejection that the handler's code got before that. It is `error`, or what a package has made of it. */
   stoppedBy: unknown;
+  /** The rejections that unshielded code has got since the cancellation. Shielded code that rethrows one has not failed. */
+  readonly rejections: Set<unknown>;
+  /** The other errors that have left its outermost shielded code since then. */
+  readonly failures: unknown[];
 }
 
 /** Stands for a handler in code whose waits its cancellation leaves alone (see cancellation.ts). */
@@ -120,6 +128,9 @@ let own: Handler;
 let acting: Handler;
 /** Handlers other than `own` whose promise was settled in this turn. */
 let settled: Handler[] = [];
+
+/** Cancelled handlers whose promise is settled. They end with their last shielded code, which `Promise.all` does not wait for. */
+const stopping = new Map<Handler, Outcome>();
 
 /** The handler for which the running code works. owners.ts keeps it up to date, in programs that need it. */
 export const chain: { owner: Handler | Shield | undefined } = { owner: undefined };
@@ -202,22 +213,46 @@ export function respond(handler: Handler, value: unknown): boolean {
 
 function settle(handler: Handler, outcome: Outcome): void {
   if (handler.outcome.kind !== "pending") return;
-  const hasStopped = outcome.kind === "failed" && handler.cancellation !== undefined;
-  handler.outcome = hasStopped ? stopped(handler, outcome.error) : outcome;
+  const { cancellation } = handler;
+  if (cancellation === undefined) conclude(handler, outcome);
+  else if (!stopping.has(handler)) {
+    // A handler that returns has had the chance to handle the failures so far.
+    if (outcome.kind === "returned") cancellation.failures.length = 0;
+    stopping.set(handler, outcome.kind === "failed" ? stopped(handler, outcome.error) : outcome);
+  }
+}
+
+function conclude(handler: Handler, outcome: Outcome): void {
+  if (outcome === STOPPED) handler.replied = true;
+  handler.outcome = outcome;
   if (handler !== own) settled.push(handler);
+}
+
+function concludeStopping(): void {
+  // Shielded code that nothing can continue is a generator that its reader has left.
+  const mayGoOn = asks.size + timers.size + beforeTimers.size > 0;
+  for (const [handler, outcome] of stopping) {
+    const isPending = handler.outcome.kind === "pending";
+    if (isPending && mayGoOn && handler.shields) continue;
+    stopping.delete(handler);
+    const errors = new Set(outcome.kind === "failed" ? [outcome.error] : []);
+    for (const error of handler.cancellation!.failures) errors.add(error);
+    const [error, ...others] = errors;
+    for (const other of others) log.error("a compensation failed:", other);
+    if (isPending) conclude(handler, errors.size === 0 ? outcome : { kind: "failed", error });
+  }
 }
 
 /**
  * Returns the outcome of a cancelled handler that has thrown. Packages turn a cancellation into errors of their own, so the handler
- * fails only if its error may come from its compensation. The host answers its sender.
+ * fails only if its error may come from its compensation.
  */
 function stopped(handler: Handler, error: unknown): Outcome {
   const { hasCompensated, stoppedBy, error: cancellation } = handler.cancellation!;
   if (hasCompensated && error !== cancellation && error !== stoppedBy)
     return { kind: "failed", error };
   if (!wrapsCode(error, CANCELLED_CODE)) log.error("a cancelled handler failed:", error);
-  handler.replied = true;
-  return { kind: "returned", value: undefined };
+  return STOPPED;
 }
 
 /** Continues the open handler to which the host assigned this turn, or work that remains from an ended handler. */
@@ -363,7 +398,7 @@ export function answered(message: IncomingMessage): void {
 /** Called when the message of the turn's handler is cancelled. The host fails the handler's asks. */
 function noticed(error: Cancellation): void {
   if (own.outcome.kind !== "pending") return;
-  own.cancellation = { error, stoppedBy: error };
+  own.cancellation = { error, stoppedBy: error, rejections: new Set([error]), failures: [] };
   for (const callback of own.onCancel ?? []) callback(error);
   own.onCancel = undefined;
 }
@@ -490,6 +525,7 @@ function fail(handler: Handler): void {
  * host. If more code can run after that, the host runs this code and then calls this function again.
  */
 export function finish(): number {
+  if (stopping.size > 0) concludeStopping();
   if (own.outcome.kind === "failed") {
     if (own.cancellation === undefined) host.fail(reasonOf(own.outcome.error));
     // A failure of the turn would undo the compensation that has succeeded.

@@ -9,7 +9,9 @@ import { chain } from "./handlers.ts";
 
 export { chain };
 export {
+  endShield,
   enterShield,
+  failShield,
   leaveShield,
   resumeShield,
   shieldCallback,

@@ -68,7 +68,8 @@ export function shieldCleanups({ blocks, callbacks }: Cleanups, insertions: Inse
   };
   for (const block of blocks) {
     add(block.start + 1, `const ${SHIELD} = ${RUNTIME_VARIABLE}.enterShield(); try {`);
-    add(block.end - 1, `} finally { ${RUNTIME_VARIABLE}.leaveShield(${SHIELD}); }`);
+    const failed = `catch (error) { throw ${RUNTIME_VARIABLE}.failShield(${SHIELD}, error); }`;
+    add(block.end - 1, `} ${failed} finally { ${RUNTIME_VARIABLE}.endShield(${SHIELD}); }`);
     // The caller of a function that pauses is not shielded. The wrapper of `await` restores the shield afterwards.
     recursive(block, undefined, {
       Function: () => undefined,

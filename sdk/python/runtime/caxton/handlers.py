@@ -29,7 +29,7 @@ _CANCELLED_CODE = "MESSAGE_CANCELLED"
 
 
 class Handler:
-    __slots__ = ("failed", "is_cancelled", "is_of_app", "message", "number", "replied", "resumed", "task")
+    __slots__ = ("failed", "is_cancelled", "is_of_app", "message", "number", "replied", "resumed", "stopping", "task")
 
     def __init__(self, message=None):
         self.message = message
@@ -44,6 +44,8 @@ class Handler:
         self.is_of_app = False
         # The stream that `ctx.resume` has named. The response may name no other.
         self.resumed = None
+        # The other tasks that its cancellation stops. It ends with the last one, which `asyncio.gather` does not wait for.
+        self.stopping = ()
 
 
 _running = ContextVar("handler")
@@ -226,6 +228,9 @@ def begin(message, function) -> None:
             result = function(handler)
             if hasattr(result, "__await__"):
                 result = await result
+            if handler.stopping:
+                # A handler that returns has had the chance to handle the failures so far.
+                handler.stopping = [task for task in handler.stopping if not task.done()]
             if type(result) is not Response:
                 return result
             from .web.sender import respond
@@ -250,6 +255,7 @@ def answered(message, number: int, is_failure: bool) -> None:
     if number == codes.NOTICE_CORRELATION and _own.task is not None:
         _own.is_cancelled = True
         _to_stop[_own] = None
+        _note_stopping(_own)
     asker, future = _asks.pop(number, (None, None))
     if future is None or future.done():
         return
@@ -299,7 +305,29 @@ def _fail(handler):
 
 
 def _tasks_of(handler: Handler) -> list[asyncio.Task]:
-    return [task for task in asyncio.all_tasks(loop) if task.get_context().get(_running) is handler]
+    """Returns the oldest first."""
+    tasks = [task for task in asyncio.all_tasks(loop) if task.get_context().get(_running) is handler]
+    return sorted(tasks, key=lambda task: (task is not handler.task, len(task.get_name()), task.get_name()))
+
+
+def is_stopping() -> bool:
+    """Whether the running code's handler is cancelled, and its tasks are not yet."""
+    return _running.get(None) in _to_stop
+
+
+def _note_stopping(handler: Handler) -> None:
+    others = [task for task in _tasks_of(handler) if task is not handler.task and task not in handler.stopping]
+    handler.stopping = [*handler.stopping, *others]
+
+
+def _has_ended(handler: Handler) -> bool:
+    return handler.task.done() and all(task.done() for task in handler.stopping)
+
+
+def _failure_of(handler: Handler) -> BaseException | None:
+    """Returns the first error of a cancelled handler that has ended."""
+    errors = (task.exception() for task in (handler.task, *handler.stopping) if not task.cancelled())
+    return next((error for error in errors if error is not None), None)
 
 
 def _stop_cancelled() -> None:
@@ -309,8 +337,9 @@ def _stop_cancelled() -> None:
         if not handler.failed and (is_waiting or loop.has_shielded_timer(handler)):
             continue
         del _to_stop[handler]
+        _note_stopping(handler)
         # Oldest first, because a task passes its cancellation on to those that it awaits. A second one would cut their cleanup short.
-        for task in sorted(_tasks_of(handler), key=lambda task: (task is not handler.task, len(task.get_name()), task.get_name())):
+        for task in _tasks_of(handler):
             if task.cancelling() == 0:
                 task.cancel()
                 loop.run_ready()
@@ -332,16 +361,16 @@ def run() -> int:
 
 def _finish():
     for handler in [*_open.values()]:
-        if handler is not _own and handler.task.done():
+        if handler is not _own and _has_ended(handler):
             _finish_other(handler)
     if _own.task is None:
         return DONE
-    if not _own.task.done():
+    if not _has_ended(_own):
         if _own.number == 0:
             _own.number = _caxton.own_handler()
         _open[_own.number] = _own
         return OPEN
-    if _own.is_cancelled and not _own.task.cancelled() and _own.task.exception() is not None:
+    if _own.is_cancelled and _failure_of(_own) is not None:
         # A failure of the turn would undo the compensation that has succeeded.
         _finish_other(_own)
         return DONE
@@ -353,6 +382,8 @@ def _finish():
 
 
 def _reply_with_result(handler):
+    if handler.is_cancelled and (error := _failure_of(handler)) is not None:
+        raise error
     try:
         value = handler.task.result()
     except asyncio.CancelledError:

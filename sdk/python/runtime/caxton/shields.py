@@ -15,8 +15,8 @@ _PUSH_EXC_INFO = opcode.opmap["PUSH_EXC_INFO"]
 _END_HANDLING = bytes([opcode.opmap["COPY"], 3, opcode.opmap["POP_EXCEPT"]])
 # A caller stands at one of the last two while an exception is thrown into the coroutine that it awaits.
 _CALLS = {opcode.opmap[name] for name in ("CALL", "CALL_KW", "CALL_FUNCTION_EX", "SEND", "YIELD_VALUE", "RESUME")}
-# The instruction that begins the wait for `__aenter__`, and the bytes up to the end of that wait.
-_AWAIT_ENTER = bytes([opcode.opmap["GET_AWAITABLE"], 1])
+# The instructions that begin the waits for `__aenter__` and `__aexit__`, and the bytes up to the end of such a wait.
+_AWAITS_OF_WITH = [bytes([opcode.opmap["GET_AWAITABLE"], which]) for which in (1, 2)]
 _AWAIT_BYTES = 14
 
 _shielded = ContextVar("shielded", default=False)
@@ -69,8 +69,8 @@ def _cleanups_of(code: CodeType) -> frozenset[int]:
         raw = code.co_code
         targets = _targets_of(code)
         calls = [
-            # The waits for `__aenter__` and `__aexit__` have the same position.
-            (at, (raw[at], position, _AWAIT_ENTER in raw[max(0, at - _AWAIT_BYTES) : at]))
+            # A position is a line, so these two waits have that of any `await` in the line of their `async with`.
+            (at, (raw[at], position, *(each in raw[max(0, at - _AWAIT_BYTES) : at] for each in _AWAITS_OF_WITH)))
             for at, position in zip(range(0, len(raw), 2), code.co_positions(), strict=False)
             if targets and raw[at] in _CALLS
         ]

@@ -13,7 +13,7 @@ import time
 
 import _caxton
 
-from . import shields
+from . import shields, task_groups
 from .failure import traced
 from .upgrade.files import note_draw
 
@@ -130,6 +130,8 @@ def install():
     # An agent has one loop, which always runs. LangGraph sets it again.
     asyncio.set_event_loop = lambda loop: None
     asyncio.shield = shields.shield
+    asyncio.TaskGroup.create_task = task_groups.create_task
+    asyncio.TaskGroup.__aexit__ = task_groups.exit_group
     sys.stdout = _output(_INFO)
     sys.stderr = _output(_ERROR)
     logging.basicConfig(level=logging.DEBUG, handlers=[_Handler()])

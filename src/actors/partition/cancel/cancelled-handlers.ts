@@ -8,12 +8,13 @@
 import { MinHeap } from "../../../base/collections/heap.ts";
 import { SOURCE_SYSTEM } from "../../../storage/frame-codec.ts";
 import { CANCEL_GRACE_DEFAULT_MS } from "../../agent/manifest.ts";
-import { agentOf } from "../../message/address.ts";
+import { agentOf, plainAddress } from "../../message/address.ts";
 import {
   CANCELLED,
   encodeCancellationNotice,
   isCancellationNotice,
 } from "../../message/cancellation.ts";
+import { receiverOf } from "../../message/envelope.ts";
 import { queueNameOf } from "../../message/task-rules.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import type { Actor, Handler, PendingAsk } from "../state/actor.ts";
@@ -122,7 +123,8 @@ function unfinished({ asks }: Actor, rootSeq: number): string {
 
 function nameOf({ task, request, receiver }: PendingAsk): string[] {
   if (task !== undefined) return [`a task in the queue ${queueNameOf(task.envelope)}`];
-  if (request !== undefined) return ["an HTTP call"];
+  if (request !== undefined)
+    return [`an HTTP call to ${plainAddress(receiverOf(request.envelope)).split("/")[2]}`];
   return receiver === "" ? [] : [`an ask to the agent ${agentOf(receiver)}`];
 }
 

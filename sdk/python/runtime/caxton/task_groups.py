@@ -1,0 +1,28 @@
+"""Keeps a TaskGroup from ending normally when its handler's cancellation has cut one of its tasks short.
+
+While shielded code waits, a cancellation reaches only the futures of other code. A group ignores a task that ends that way.
+"""
+
+import asyncio
+from typing import Any
+
+from .handlers import is_stopping
+
+_create_task = asyncio.TaskGroup.create_task
+_exit = asyncio.TaskGroup.__aexit__
+
+
+def create_task(group: asyncio.TaskGroup, *arguments: Any, **options: Any) -> asyncio.Task[Any]:
+    def note(task: asyncio.Task[Any]) -> None:
+        if task.cancelled() and task.cancelling() == 0 and is_stopping():
+            vars(group)["_is_cut_short"] = True
+
+    task = _create_task(group, *arguments, **options)
+    task.add_done_callback(note)
+    return task
+
+
+async def exit_group(group: asyncio.TaskGroup, kind: Any, error: Any, traceback: Any) -> None:
+    await _exit(group, kind, error, traceback)
+    if error is None and "_is_cut_short" in vars(group):
+        raise asyncio.CancelledError
