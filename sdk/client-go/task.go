@@ -16,6 +16,8 @@ import (
 const (
 	progressBytesMax   = 16 * 1024
 	errorCharactersMax = 2000
+	// nestedErrorsMax bounds the search of an error, because errors can contain each other.
+	nestedErrorsMax = 100_000
 )
 
 // Task is the input of a task, and the facts of this attempt.
@@ -140,13 +142,43 @@ func (t *Task) run(ctx context.Context, handler TaskHandler, resultBytesMax int,
 }
 
 func failureOf(ctx context.Context, err error) *caxtonv1.TaskReport {
-	kind := caxtonv1.TaskReportKind_TASK_REPORT_KIND_FAILED
-	if marked, ok := errors.AsType[*taskError](err); ok {
-		kind = marked.kind
-	} else if ctx.Err() != nil {
-		kind = caxtonv1.TaskReportKind_TASK_REPORT_KIND_INTERRUPTED
-	}
 	// The conversion replaces bytes that are not UTF-8, which protobuf would refuse.
 	text := []rune(fmt.Sprint(err))
-	return &caxtonv1.TaskReport{Kind: kind, Error: string(text[:min(len(text), errorCharactersMax)])}
+	return &caxtonv1.TaskReport{Kind: kindOf(ctx, err), Error: string(text[:min(len(text), errorCharactersMax)])}
+}
+
+// kindOf searches like [errors.As], which would stop at the first mark, and never in a cycle.
+func kindOf(ctx context.Context, err error) caxtonv1.TaskReportKind {
+	kind := caxtonv1.TaskReportKind_TASK_REPORT_KIND_FAILED
+	if ctx.Err() != nil {
+		kind = caxtonv1.TaskReportKind_TASK_REPORT_KIND_INTERRUPTED
+	}
+	found := []error{err}
+	for i := 0; i < len(found); i++ {
+		if marked, ok := found[i].(*taskError); ok {
+			// An interruption wins, because the other kinds deny that the work may have taken effect.
+			if kind = marked.kind; kind == caxtonv1.TaskReportKind_TASK_REPORT_KIND_INTERRUPTED {
+				break
+			}
+		}
+		if len(found) < nestedErrorsMax {
+			found = append(found, partsOf(found[i])...)
+		}
+	}
+	return kind
+}
+
+func partsOf(err error) (parts []error) {
+	// Some lists of errors show their members only through As.
+	var marked *taskError
+	if list, ok := err.(interface{ As(any) bool }); ok && list.As(&marked) && marked != nil {
+		parts = append(parts, marked)
+	}
+	switch err := err.(type) {
+	case interface{ Unwrap() error }:
+		return append(parts, err.Unwrap())
+	case interface{ Unwrap() []error }:
+		return append(parts, err.Unwrap()...)
+	}
+	return parts
 }

@@ -10,6 +10,8 @@ import { type Content, contentOf, encodeContent } from "./content.ts";
 
 const PROGRESS_BYTES_MAX = 16 * 1024;
 const ERROR_CHARACTERS_MAX = 2000;
+/** Bounds the search of an error, whose getters can make causes without end. */
+const NESTED_ERRORS_MAX = 100_000;
 /** The node's clock for an attempt starts before the task arrives, by up to about this time. */
 const DELIVERY_MS = 1000;
 
@@ -137,9 +139,13 @@ export class TaskAttempt {
   }
 
   #kindOf(error: unknown): TaskReportKind {
-    if (error instanceof TaskRejection) return TaskReportKind.REJECTED;
-    const isCutOff = this.isAborted || error instanceof TaskInterruption;
-    return isCutOff ? TaskReportKind.INTERRUPTED : TaskReportKind.FAILED;
+    // An interruption wins, because the other kinds deny that the work may have taken effect.
+    if (nested(error, partsOf).some((each) => each instanceof TaskInterruption))
+      return TaskReportKind.INTERRUPTED;
+    const leaves = nested(error, membersOf).filter((each) => !isGroup(each));
+    if (leaves.length > 0 && leaves.every((each) => each instanceof TaskRejection))
+      return TaskReportKind.REJECTED;
+    return this.isAborted ? TaskReportKind.INTERRUPTED : TaskReportKind.FAILED;
   }
 
   #fail(kind: TaskReportKind, text: string): void {
@@ -166,6 +172,34 @@ function taskOf(message: TaskMessage, attempt: TaskAttempt, progressed: () => vo
     },
   });
   return Object.defineProperty(task, "signal", { get: () => attempt.signal }) as Task;
+}
+
+/** Returns the error and the errors inside it, outermost first. Lists each once, because errors can contain each other. */
+function nested(error: unknown, inside: (error: unknown) => unknown[]): unknown[] {
+  const found = new Set([error]);
+  for (const each of found) {
+    try {
+      for (const part of inside(each)) if (found.size < NESTED_ERRORS_MAX) found.add(part);
+    } catch {
+      // A getter that throws must not cost the attempt its report.
+    }
+  }
+  return [...found];
+}
+
+function isGroup(error: unknown): error is AggregateError {
+  return error instanceof AggregateError;
+}
+
+function membersOf(error: unknown): unknown[] {
+  return isGroup(error) ? error.errors : [];
+}
+
+function partsOf(error: unknown): unknown[] {
+  if (!(error instanceof Error)) return [];
+  // `using` throws a SuppressedError if a disposal fails too. Not every Node.js has the class.
+  const pair = "suppressed" in error && "error" in error ? [error.error, error.suppressed] : [];
+  return [error.cause, ...membersOf(error), ...pair].filter((part) => part !== undefined);
 }
 
 function textOf(error: unknown): string {

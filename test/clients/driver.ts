@@ -101,6 +101,9 @@ export interface Commands {
    * | "crash"       | throws a plain error, or panics, with the text "broken"                                    |
    * | "reject"      | rejects the task with the text "no funds"                                                  |
    * | "interrupt"   | says that it was cut off                                                                   |
+   * | "deep-crash"  | fails with "outer", whose cause "broken" is in a cycle. Except in Go, beside a rejection   |
+   * | "deep-reject" | fails with the rejection "no funds" inside the wrappers of its language                    |
+   * | "deep-cut"    | like "deep-reject", but the rejection contains the interruption "cut off"                  |
    * | "unencodable" | returns a value that can't be encoded                                                      |
    * | "huge"        | returns 32 MiB and one byte                                                                |
    * | "nothing"     | returns no value                                                                           |

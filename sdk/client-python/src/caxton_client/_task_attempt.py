@@ -4,7 +4,7 @@ import logging
 import math
 import threading
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 from ._messages import Content, encoded
@@ -128,9 +128,14 @@ class Attempt:
             self._deliver(task_pb2.TASK_REPORT_KIND_SUCCEEDED, payload, content_type)
 
     def raised(self, error: BaseException) -> None:
-        if isinstance(error, TaskRejection):
+        errors = _nested(error, _parts_of)
+        leaves = [each for each in _nested(error, _members_of) if not _members_of(each)]
+        # An interruption wins, because the other kinds deny that the work may have taken effect.
+        if any(isinstance(each, TaskInterruption) for each in errors):
+            kind = task_pb2.TASK_REPORT_KIND_INTERRUPTED
+        elif all(isinstance(each, TaskRejection) for each in leaves):
             kind = task_pb2.TASK_REPORT_KIND_REJECTED
-        elif isinstance(error, TaskInterruption) or self.task.cancelled.is_set():
+        elif self.task.cancelled.is_set():
             kind = task_pb2.TASK_REPORT_KIND_INTERRUPTED
         else:
             kind = task_pb2.TASK_REPORT_KIND_FAILED
@@ -141,6 +146,27 @@ class Attempt:
 
     def _deliver(self, kind: task_pb2.TaskReportKind, content: bytes, content_type: str) -> None:
         self._report(TaskReport(lease=self._lease, kind=kind, content=content, content_type=content_type))
+
+
+def _nested(error: BaseException, inside: Callable[[BaseException], Sequence[BaseException]]) -> list[BaseException]:
+    """Returns the error and the errors inside it, outermost first. Lists each once, because causes can form a cycle."""
+    found, seen = [error], {id(error)}
+    for each in found:
+        for part in inside(each):
+            if id(part) not in seen:
+                seen.add(id(part))
+                found.append(part)
+    return found
+
+
+def _members_of(error: BaseException) -> Sequence[BaseException]:
+    # By name, because Python 3.10 has the class only in a backport.
+    is_group = any(base.__name__ == "BaseExceptionGroup" for base in type(error).__mro__)
+    return getattr(error, "exceptions", ()) if is_group else ()
+
+
+def _parts_of(error: BaseException) -> Sequence[BaseException]:
+    return [part for part in (error.__cause__, *_members_of(error)) if part is not None]
 
 
 def _text_of(error: BaseException) -> str:

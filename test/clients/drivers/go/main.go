@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log"
 	"log/slog"
 	"math"
@@ -161,6 +162,12 @@ func (s server) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
+// cycle is an error that wraps itself.
+type cycle struct{}
+
+func (cycle) Error() string   { return "broken" }
+func (c cycle) Unwrap() error { return c }
+
 func (s server) handle(ctx context.Context, task *client.Task) (any, error) {
 	text := ""
 	if task.ContentType == "text/plain" {
@@ -179,6 +186,13 @@ func (s server) handle(ctx context.Context, task *client.Task) (any, error) {
 		return nil, client.Reject(errors.New("no funds"))
 	case "interrupt":
 		return nil, client.Interrupted(errors.New("cut off"))
+	case "deep-crash":
+		return nil, fmt.Errorf("outer: %w", cycle{})
+	case "deep-reject":
+		return nil, fmt.Errorf("outer: %w", client.Reject(errors.New("no funds")))
+	case "deep-cut":
+		cut := fmt.Errorf("no funds: %w", client.Interrupted(errors.New("cut off")))
+		return nil, errors.Join(cycle{}, client.Reject(cut))
 	case "unencodable":
 		return math.NaN(), nil
 	case "huge":

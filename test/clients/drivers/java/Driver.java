@@ -34,8 +34,10 @@ import java.time.Duration;
 import java.util.Base64;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
@@ -290,6 +292,19 @@ public final class Driver {
       case "crash" -> throw new AssertionError("broken");
       case "reject" -> throw new TaskRejection("no funds");
       case "interrupt" -> throw new TaskInterruption("cut off");
+      case "deep-crash" -> {
+        RuntimeException outer = new IllegalStateException("outer", new AssertionError("broken"));
+        outer.getCause().initCause(outer);
+        outer.addSuppressed(new TaskRejection("no funds"));
+        throw outer;
+      }
+      case "deep-reject" ->
+          throw new CompletionException(new ExecutionException(new TaskRejection("no funds")));
+      case "deep-cut" -> {
+        RuntimeException rejection = new TaskRejection("no funds");
+        rejection.addSuppressed(new IllegalStateException(new TaskInterruption("cut off")));
+        throw new CompletionException(rejection);
+      }
       case "unencodable" -> new Content(null, "text/plain");
       case "huge" -> Content.ofBytes(new byte[(1 << 25) + 1]);
       case "nothing" -> null;

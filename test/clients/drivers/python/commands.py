@@ -5,6 +5,7 @@ import logging
 import sys
 import threading
 from base64 import b64decode, b64encode
+from builtins import ExceptionGroup  # The linter assumes Python 3.10, like the library.
 from pathlib import Path
 
 from caxton_client import CaxtonError, TaskInterruption, TaskRejection
@@ -78,6 +79,11 @@ def announce(command, task):
     return text
 
 
+def caused(error, cause):
+    error.__cause__ = cause
+    return error
+
+
 def handle_at_once(text, task):
     match text:
         case "retry" if task.last_progress:
@@ -91,6 +97,14 @@ def handle_at_once(text, task):
             raise TaskRejection("no funds")
         case "interrupt":
             raise TaskInterruption("cut off")
+        case "deep-crash":
+            cause = RuntimeError("broken")
+            cause.__cause__ = ExceptionGroup("group", [TaskRejection("no funds"), caused(OSError("outer"), cause)])
+            raise cause.__cause__
+        case "deep-reject":
+            raise ExceptionGroup("group", [ExceptionGroup("inner", [TaskRejection("no funds")])])
+        case "deep-cut":
+            raise ExceptionGroup("group", [caused(TaskRejection("no funds"), TaskInterruption("cut off"))])
         case "unencodable":
             return {1, 2}
         case "huge":

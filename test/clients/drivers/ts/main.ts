@@ -36,6 +36,20 @@ async function handle(task: Task, released: Promise<void>, emit: (event: object)
       throw new TaskRejection("no funds");
     case "interrupt":
       throw new TaskInterruption("cut off");
+    case "deep-crash": {
+      const cause = new Error("broken");
+      cause.cause = new AggregateError([
+        new TaskRejection("no funds"),
+        new Error("outer", { cause }),
+      ]);
+      throw cause.cause;
+    }
+    case "deep-reject":
+      return Promise.any([Promise.reject(new TaskRejection("no funds"))]);
+    case "deep-cut":
+      throw new AggregateError([
+        new TaskRejection("no funds", { cause: new TaskInterruption("cut off") }),
+      ]);
     case "unencodable":
       return new WeakMap();
     case "huge":

@@ -4,14 +4,26 @@ import caxton.v1.TaskReport;
 import caxton.v1.TaskReportKind;
 import com.google.protobuf.ByteString;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.IdentityHashMap;
+import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.ExecutionException;
 import java.util.function.Consumer;
+import java.util.function.Function;
+import java.util.stream.Stream;
 
 /** The input of a task, and the facts of this attempt. Any thread may use it. */
 public final class Task {
   private static final int PROGRESS_BYTES_MAX = 16 * 1024;
   private static final int ERROR_CHARACTERS_MAX = 2000;
+
+  /** Bounds the search of a failure, whose {@code getCause} can make causes without end. */
+  private static final int NESTED_ERRORS_MAX = 100_000;
 
   private final caxton.v1.Task offered;
   private final Consumer<TaskReport> reports;
@@ -151,9 +163,14 @@ public final class Task {
 
   private TaskReport failureOf(Throwable failure) {
     TaskReportKind kind = TaskReportKind.TASK_REPORT_KIND_FAILED;
-    if (failure instanceof TaskRejection) {
+    List<Throwable> failures = nested(failure, Task::partsOf);
+    // An interruption wins, because the other kinds deny that the work may have taken effect.
+    if (failures.stream().anyMatch(TaskInterruption.class::isInstance)) {
+      kind = TaskReportKind.TASK_REPORT_KIND_INTERRUPTED;
+    } else if (nested(failure, Task::wrappedBy).stream()
+        .anyMatch(TaskRejection.class::isInstance)) {
       kind = TaskReportKind.TASK_REPORT_KIND_REJECTED;
-    } else if (failure instanceof TaskInterruption || isCancelled()) {
+    } else if (isCancelled()) {
       kind = TaskReportKind.TASK_REPORT_KIND_INTERRUPTED;
     } else {
       // The agent gets only the text, without the stack.
@@ -166,6 +183,27 @@ public final class Task {
     // The conversion replaces half of a surrogate pair.
     ByteString error = ByteString.copyFromUtf8(start);
     return reportOf(kind).setErrorBytes(error).build();
+  }
+
+  /** Returns the failure and those inside it, outermost first, and each once despite cycles. */
+  private static List<Throwable> nested(
+      Throwable failure, Function<Throwable, Stream<Throwable>> inside) {
+    List<Throwable> found = new ArrayList<>(List.of(failure));
+    Set<Throwable> seen = Collections.newSetFromMap(new IdentityHashMap<>());
+    seen.add(failure);
+    for (int i = 0; i < found.size() && found.size() < NESTED_ERRORS_MAX; i++) {
+      inside.apply(found.get(i)).filter(seen::add).forEach(found::add);
+    }
+    return found;
+  }
+
+  private static Stream<Throwable> partsOf(Throwable failure) {
+    return Stream.concat(Stream.ofNullable(failure.getCause()), Stream.of(failure.getSuppressed()));
+  }
+
+  private static Stream<Throwable> wrappedBy(Throwable failure) {
+    boolean wraps = failure instanceof ExecutionException || failure instanceof CompletionException;
+    return Stream.ofNullable(wraps ? failure.getCause() : null);
   }
 
   private TaskReport reportOf(TaskReportKind kind, Content content) {
