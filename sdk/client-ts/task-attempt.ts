@@ -203,11 +203,25 @@ function partsOf(error: unknown): unknown[] {
 }
 
 function textOf(error: unknown): string {
+  const [outermost, ...parts] = nested(error, partsOf);
+  let text = ownTextOf(outermost);
+  for (const part of parts) {
+    if (text.length >= ERROR_CHARACTERS_MAX) break;
+    const own = ownTextOf(part);
+    // Many errors quote their cause.
+    if (!text.includes(own)) text += `; caused by ${own}`;
+  }
+  return text;
+}
+
+function ownTextOf(error: unknown): string {
   try {
     if (!(error instanceof Error))
       return typeof error === "string" ? error : JSON.stringify([error]).slice(1, -1);
     const isPlain = error.name === "Error" || error.name.startsWith("Task");
-    return (isPlain && error.message) || `${error.name}: ${error.message}`;
+    if (!error.message) return error.name;
+    const prefix = isPlain ? "" : `${error.name}: `;
+    return `${prefix}${error.message}`;
   } catch {
     return "an error that can't be shown";
   }

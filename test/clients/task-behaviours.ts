@@ -94,9 +94,9 @@ export const TASKS: Behaviours = {
       ["crash", 2, "TASK_FAILED", /broken/],
       ["interrupt", 2, "OUTCOME_UNKNOWN", /cut off/],
       ["reject", 1, "TASK_REJECTED", /: no funds/],
-      ["deep-crash", 2, "TASK_FAILED", /./],
-      ["deep-cut", 2, "OUTCOME_UNKNOWN", /./],
-      ["deep-reject", 1, "TASK_REJECTED", /./],
+      ["deep-crash", 2, "TASK_FAILED", /outer.*broken/],
+      ["deep-cut", 2, "OUTCOME_UNKNOWN", /no funds.*cut off/],
+      ["deep-reject", 1, "TASK_REJECTED", /no funds/],
       ["unencodable", 1, "TASK_REJECTED", /it has run, but its result is refused/],
       ["huge", 1, "TASK_REJECTED", /33554433 bytes; limits.messageBytesMax/],
     ] as const;

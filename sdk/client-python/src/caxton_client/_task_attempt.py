@@ -128,10 +128,9 @@ class Attempt:
             self._deliver(task_pb2.TASK_REPORT_KIND_SUCCEEDED, payload, content_type)
 
     def raised(self, error: BaseException) -> None:
-        errors = _nested(error, _parts_of)
         leaves = [each for each in _nested(error, _members_of) if not _members_of(each)]
         # An interruption wins, because the other kinds deny that the work may have taken effect.
-        if any(isinstance(each, TaskInterruption) for each in errors):
+        if any(isinstance(each, TaskInterruption) for each in _nested(error, _parts_of)):
             kind = task_pb2.TASK_REPORT_KIND_INTERRUPTED
         elif all(isinstance(each, TaskRejection) for each in leaves):
             kind = task_pb2.TASK_REPORT_KIND_REJECTED
@@ -170,6 +169,17 @@ def _parts_of(error: BaseException) -> Sequence[BaseException]:
 
 
 def _text_of(error: BaseException) -> str:
+    text, parts = _own_text_of(error), _nested(error, _parts_of)[1:]
+    for own in map(_own_text_of, parts):
+        if len(text) >= ERROR_CHARACTERS_MAX:
+            break
+        # Many errors quote their cause.
+        if own not in text:
+            text += f"; caused by {own}"
+    return text
+
+
+def _own_text_of(error: BaseException) -> str:
     # Unlike str(), this survives an error whose __str__ raises.
     text = "".join(traceback.format_exception_only(error)).strip()
     is_plain = isinstance(error, TaskRejection | TaskInterruption)

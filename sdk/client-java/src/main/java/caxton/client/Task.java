@@ -177,12 +177,23 @@ public final class Task {
       String text = "attempt %d at task %s failed".formatted(attempt(), idempotencyKey());
       TaskServer.LOG.log(System.Logger.Level.WARNING, text, failure);
     }
-    boolean isPlain = failure instanceof TaskRejection || failure instanceof TaskInterruption;
-    String text = isPlain && failure.getMessage() != null ? failure.getMessage() : "" + failure;
+    StringBuilder text = new StringBuilder(ownTextOf(failure));
+    for (int i = 1; i < failures.size() && text.length() < ERROR_CHARACTERS_MAX; i++) {
+      String own = ownTextOf(failures.get(i));
+      // Many exceptions quote their cause.
+      if (text.indexOf(own) < 0) {
+        text.append("; caused by ").append(own);
+      }
+    }
     String start = text.substring(0, Math.min(text.length(), ERROR_CHARACTERS_MAX));
     // The conversion replaces half of a surrogate pair.
     ByteString error = ByteString.copyFromUtf8(start);
     return reportOf(kind).setErrorBytes(error).build();
+  }
+
+  private static String ownTextOf(Throwable failure) {
+    boolean isPlain = failure instanceof TaskRejection || failure instanceof TaskInterruption;
+    return isPlain && failure.getMessage() != null ? failure.getMessage() : "" + failure;
   }
 
   /** Returns the failure and those inside it, outermost first, and each once despite cycles. */
