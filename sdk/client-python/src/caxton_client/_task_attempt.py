@@ -165,7 +165,9 @@ def _members_of(error: BaseException) -> Sequence[BaseException]:
 
 
 def _parts_of(error: BaseException) -> Sequence[BaseException]:
-    return [part for part in (error.__cause__, *_members_of(error)) if part is not None]
+    # The context is the error that a failing `finally` block has replaced, such as a rollback on a broken connection.
+    earlier = error.__cause__ if error.__suppress_context__ else error.__context__
+    return [part for part in (earlier, *_members_of(error)) if part is not None]
 
 
 def _text_of(error: BaseException) -> str:

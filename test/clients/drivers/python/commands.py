@@ -104,7 +104,9 @@ def handle_at_once(text, task):
         case "deep-reject":
             raise ExceptionGroup("group", [ExceptionGroup("inner", [TaskRejection("no funds")])])
         case "deep-cut":
-            raise ExceptionGroup("group", [caused(TaskRejection("no funds"), TaskInterruption("cut off"))])
+            rejection = TaskRejection("no funds")
+            rejection.__context__ = TaskInterruption("cut off")
+            raise ExceptionGroup("group", [rejection])
         case "unencodable":
             return {1, 2}
         case "huge":
