@@ -89,6 +89,13 @@ export async function onMessage({ text, headers }, ctx) {
     await Promise.all([ctx.shield(refund), fetch(url("hang"))]);
     return "shipped";
   }
+  if (verb === "handled") {
+    const refund = (path) => fetch(url(path)).then(() => { if (path === "first") throw new Error("botched"); });
+    await Promise.allSettled([fetch(url("hang"))]);
+    try { await ctx.shield(() => refund("first")); } catch { await refund("second"); }
+    await ctx.shield(() => refund("first")).catch(() => refund("second"));
+    ctx.signal.throwIfAborted();
+  }
   if (verb === "wrap") {
     const work = () => call(url("hang"), 1);
     if (argument === "earlier") {
@@ -463,6 +470,11 @@ export class Jobs {
     await this.server.closed(`hang/${name}`);
   }
 
+  async logOf(name: string): Promise<string> {
+    const lines = this.#node.client.agents.streamAgentLog({ namespace: "default", name });
+    return JSON.stringify(await Array.fromAsync(lines));
+  }
+
   async deadLetters(agent = "job"): Promise<string[]> {
     const request = { namespace: "default", agent };
     const { deadLetters } = await this.#node.client.deadLetters.listDeadLetters(request);
@@ -527,6 +539,7 @@ export function testCancellation(node: KitNode, jobs: Jobs): void {
     ["partial", [200, 200], undefined],
     ["first", [400, 200], "botched gate-a"],
     ["last", [200, 400], "botched gate-b"],
+    ["each", [400, 400], "botched gate-a"],
     ["partial", [200, 400], "botched gate-b"],
     ["hanging", [200], "Unfinished: an HTTP call to 127.0.0.1:"],
   ] as const)(
@@ -556,6 +569,10 @@ export function testCancellation(node: KitNode, jobs: Jobs): void {
       if (how !== "hanging")
         expect(await jobs.notes(name)).toEqual(gates.filter((_, i) => statuses[i] === 200));
       const letters = await jobs.deadLetters(agent);
+      if (how === "each")
+        await expect
+          .poll(() => jobs.logOf(agent))
+          .toMatch(/a compensation failed.*botched gate-b/s);
       expect(letters.includes(`${CANCELLED.code} ${name}`)).toBe(failure !== undefined);
     },
   );

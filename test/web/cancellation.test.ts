@@ -65,6 +65,12 @@ test.each(["running", "asking", "rethrown", "before"])(
   },
 );
 
+test("the failure of a compensation that the handler has caught leaves no dead letter", async () => {
+  expect(await jobs.cancelled("handled handled")).toMatchObject(CANCELLED);
+  expect(server.calls("second/handled")).toHaveLength(2);
+  expect(await jobs.deadLetters()).not.toContain(`${CANCELLED.code} handled`);
+});
+
 test("the callbacks of a promise's catch and finally can compensate", async () => {
   await jobs.cancelled("callback called");
   expect(await jobs.notes("called")).toEqual(["caught", "one", "two"]);

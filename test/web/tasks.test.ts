@@ -296,7 +296,7 @@ describe("open tasks end with their actor's memory", () => {
     ["removed", () => node.client.agents.deleteAgent({ namespace: "default", name: "removed" })],
     [
       "reverted",
-      async (address: string) => {
+      async (address: string, key: string) => {
         const to = { point: { $case: "turn", value: 1 } } as const;
         const { tasks, effects } = await actors().revertActor({ address, to });
         expect([tasks, effects[0]]).toMatchObject([
@@ -304,7 +304,7 @@ describe("open tasks end with their actor's memory", () => {
           {
             kind: LastingEffectKind.TASK,
             target: "reverted",
-            messageId: expect.stringMatching(/^\w{22}-\d{13}$/),
+            messageId: key,
           },
         ]);
       },
@@ -315,7 +315,7 @@ describe("open tasks end with their actor's memory", () => {
     const { attempts } = own.serve(queue, aborted, { slots: 1 });
     await own.send({ queue, inputs: [1, 2] });
     await until(() => attempts.length === 1);
-    await end(own.address(queue));
+    await end(own.address(queue), attempts[0]!.idempotencyKey);
     await aborted(attempts[0]!);
     expect(await tasksIn(queue)).toEqual([]);
   });

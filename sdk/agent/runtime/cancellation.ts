@@ -20,28 +20,31 @@ export function runFor(owner: Handler | Shield | undefined): void {
 /** Like `runFor`, for code that gets a rejection. */
 export function rejectFor(owner: Handler | Shield | undefined, error: unknown): void {
   runFor(owner);
-  const cancellation = (owner as Partial<Handler> | undefined)?.cancellation;
-  if (cancellation === undefined) return;
-  cancellation.rejections.add(error);
+  const { cancellation, outcome } = (owner ?? {}) as Partial<Handler>;
+  // Work that outlives its handler would fill the set.
+  if (cancellation === undefined || outcome!.kind !== "pending") return;
+  if (!cancellation.failures.has(error)) cancellation.rejections.add(error);
   if (!cancellation.hasCompensated) cancellation.stoppedBy = error;
 }
 
-/** Begins shielded code. Returns undefined at the top level of the program. */
-export function enterShield(): Shield | undefined {
+/** Begins shielded code, which may have caught an error. Returns undefined at the top level of the program. */
+export function enterShield(caught?: unknown): Shield | undefined {
   if (!isInTurn()) return undefined;
   const shield = { shielded: chainHandler(), outer: chain.owner };
   shield.shielded.shields = (shield.shielded.shields ?? 0) + 1;
+  shield.shielded.cancellation?.failures.delete(caught);
   runFor(shield);
   return shield;
 }
 
 /** Called when shielded code throws. Returns `error`. */
 export function failShield(shield: Shield | undefined, error: unknown): unknown {
-  const cancellation = shield?.shielded.cancellation;
+  if (shield?.shielded.outcome.kind !== "pending") return error;
+  const { cancellation } = shield.shielded;
   // Shielded code around it may handle the error.
-  const isOutermost = shield?.outer === undefined || !("shielded" in shield.outer);
+  const isOutermost = shield.outer === undefined || !("shielded" in shield.outer);
   if (isOutermost && cancellation?.rejections.has(error) === false)
-    cancellation.failures.push(error);
+    cancellation.failures.add(error);
   return error;
 }
 
@@ -90,8 +93,8 @@ export function shieldSteps(shield: Shield | undefined, source: Source): Source 
   return wrapped;
 }
 
-export function runShielded<T>(code: () => T): T {
-  const shield = enterShield();
+export function runShielded<T>(code: () => T, caught?: unknown): T {
+  const shield = enterShield(caught);
   const fail = (error: unknown): never => {
     throw endShield(shield, failShield(shield, error));
   };
@@ -102,7 +105,11 @@ export function runShielded<T>(code: () => T): T {
     return fail(error);
   }
   // The promises of packages have methods of their own, and may begin their work in `then`.
-  if (!(result instanceof Promise) || result.constructor !== Promise)
+  if (
+    !(result instanceof Promise) ||
+    result.constructor !== Promise ||
+    Reflect.ownKeys(result).length > 0
+  )
     return endShield(shield, result) as T;
   const ended = result.then((value) => endShield(shield, value), fail);
   return leaveShield(shield, ended) as T;
@@ -112,7 +119,7 @@ export function runShielded<T>(code: () => T): T {
 export function shieldCallback(callback: unknown): unknown {
   if (typeof callback !== "function" || !isInTurn()) return callback;
   return function (this: unknown, ...args: unknown[]): unknown {
-    return runShielded((): unknown => Reflect.apply(callback, this, args));
+    return runShielded((): unknown => Reflect.apply(callback, this, args), args[0]);
   };
 }
 

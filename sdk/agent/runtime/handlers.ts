@@ -79,8 +79,8 @@ interface Stopping {
   stoppedBy: unknown;
   /** The rejections that unshielded code has got since the cancellation. Shielded code that rethrows one has not failed. */
   readonly rejections: Set<unknown>;
-  /** The other errors that have left its outermost shielded code since then. */
-  readonly failures: unknown[];
+  /** The other errors that have left its outermost shielded code since then, and that no `catch` has got. */
+  readonly failures: Set<unknown>;
 }
 
 /** Stands for a handler in code whose waits its cancellation leaves alone (see cancellation.ts). */
@@ -217,7 +217,7 @@ function settle(handler: Handler, outcome: Outcome): void {
   if (cancellation === undefined) conclude(handler, outcome);
   else if (!stopping.has(handler)) {
     // A handler that returns has had the chance to handle the failures so far.
-    if (outcome.kind === "returned") cancellation.failures.length = 0;
+    if (outcome.kind === "returned") cancellation.failures.clear();
     stopping.set(handler, outcome.kind === "failed" ? stopped(handler, outcome.error) : outcome);
   }
 }
@@ -237,9 +237,11 @@ function concludeStopping(): void {
     stopping.delete(handler);
     const errors = new Set(outcome.kind === "failed" ? [outcome.error] : []);
     for (const error of handler.cancellation!.failures) errors.add(error);
-    const [error, ...others] = errors;
-    for (const other of others) log.error("a compensation failed:", other);
+    const [error] = errors;
     if (isPending) conclude(handler, errors.size === 0 ? outcome : { kind: "failed", error });
+    // A dead letter has one reason.
+    if (isPending) errors.delete(error);
+    for (const other of errors) log.error("a compensation failed:", other);
   }
 }
 
@@ -398,7 +400,7 @@ export function answered(message: IncomingMessage): void {
 /** Called when the message of the turn's handler is cancelled. The host fails the handler's asks. */
 function noticed(error: Cancellation): void {
   if (own.outcome.kind !== "pending") return;
-  own.cancellation = { error, stoppedBy: error, rejections: new Set([error]), failures: [] };
+  own.cancellation = { error, stoppedBy: error, rejections: new Set([error]), failures: new Set() };
   for (const callback of own.onCancel ?? []) callback(error);
   own.onCancel = undefined;
 }

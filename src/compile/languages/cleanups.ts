@@ -1,5 +1,5 @@
 /** Shields the author's `catch` and `finally` code, so that a cancellation lets it compensate. See sdk/agent/runtime/cancellation.ts. */
-import type { AnyNode, BlockStatement, CallExpression, Program } from "acorn";
+import type { AnyNode, BlockStatement, CallExpression, CatchClause, Program } from "acorn";
 import { ancestor, base, findNodeAt, recursive } from "acorn-walk";
 import { RUNTIME_VARIABLE } from "../../base/bundling/bundling.ts";
 import { insertedText } from "../../base/bundling/inserted-texts.ts";
@@ -7,11 +7,14 @@ import type { Insertions } from "./insertions.ts";
 import { bodyOf, filesOf, isFunction } from "./variables/bundle-files.ts";
 
 const SHIELD = `${RUNTIME_VARIABLE}Shield`;
+const CAUGHT = `${RUNTIME_VARIABLE}Caught`;
 /** Waiting may call too: some packages begin a request only when its promise is awaited. */
 const MAY_CALL = /^(Call|New|TaggedTemplate|Await|Yield)Expression$|^ForOfStatement$/;
 
 export interface Cleanups {
   readonly blocks: readonly BlockStatement[];
+  /** The clauses of those blocks that are `catch` blocks. */
+  readonly clauses: ReadonlyMap<AnyNode, CatchClause>;
   /** The arguments of a promise's `catch` and `finally`, and the second one of its `then`. */
   readonly callbacks: readonly AnyNode[];
 }
@@ -21,12 +24,14 @@ export function cleanupsIn(program: Program | undefined, code: string): Cleanups
   const body = program && bodyOf(program);
   const own = body === undefined ? [] : filesOf(body, code).filter(({ isOwn }) => isOwn);
   const around = new Map<AnyNode, readonly AnyNode[]>();
+  const clauses = new Map<AnyNode, CatchClause>();
   const callbacks: AnyNode[] = [];
   for (const statement of own.flatMap(({ statements }) => statements)) {
     ancestor(statement, {
       TryStatement: ({ handler, finalizer }, _, way) => {
         const inFunction = way.slice(way.findLastIndex(isFunction) + 1);
         for (const block of [handler?.body, finalizer]) if (block) around.set(block, inFunction);
+        if (handler) clauses.set(handler.body, handler);
       },
       CallExpression: (call) => {
         const callback = cleanupCallbackOf(call);
@@ -38,7 +43,7 @@ export function cleanupsIn(program: Program | undefined, code: string): Cleanups
   const isOutermost = (block: AnyNode): boolean =>
     !around.get(block)!.some((one) => around.has(one));
   const blocks = [...around.keys()].filter((block) => hasCall(block) && isOutermost(block));
-  return { blocks: blocks as BlockStatement[], callbacks };
+  return { blocks: blocks as BlockStatement[], clauses, callbacks };
 }
 
 function cleanupCallbackOf({ callee, arguments: given }: CallExpression): AnyNode | undefined {
@@ -59,7 +64,10 @@ export function needsShields(code: string, { blocks, callbacks }: Cleanups): boo
 }
 
 /** Called after `wrapAwaits`, whose wrappers must be inside these. */
-export function shieldCleanups({ blocks, callbacks }: Cleanups, insertions: Insertions): void {
+export function shieldCleanups(
+  { blocks, clauses, callbacks }: Cleanups,
+  insertions: Insertions,
+): void {
   const add = (at: number, text: string): void => insertions.add(at, insertedText(text));
   // The shield comes first, so that the order of the wrappers that end at one position does not matter.
   const wrap = (start: number, name: string, end: number): void => {
@@ -67,7 +75,11 @@ export function shieldCleanups({ blocks, callbacks }: Cleanups, insertions: Inse
     add(end, ")");
   };
   for (const block of blocks) {
-    add(block.start + 1, `const ${SHIELD} = ${RUNTIME_VARIABLE}.enterShield(); try {`);
+    const parameter = clauses.get(block)?.param;
+    if (parameter === null) add(block.start, `(${CAUGHT}) `);
+    const caught =
+      parameter?.type === "Identifier" ? parameter.name : parameter === null ? CAUGHT : "";
+    add(block.start + 1, `const ${SHIELD} = ${RUNTIME_VARIABLE}.enterShield(${caught}); try {`);
     const failed = `catch (error) { throw ${RUNTIME_VARIABLE}.failShield(${SHIELD}, error); }`;
     add(block.end - 1, `} ${failed} finally { ${RUNTIME_VARIABLE}.endShield(${SHIELD}); }`);
     // The caller of a function that pauses is not shielded. The wrapper of `await` restores the shield afterwards.

@@ -285,6 +285,7 @@ def ended_by_host(number: int) -> None:
     _enter(Handler())
     for handler in [*_open.values()]:
         if number in (_ALL_HANDLERS, handler.number):
+            _log_failures(_failures_of(handler))
             _fail(handler)
 
 
@@ -324,10 +325,16 @@ def _has_ended(handler: Handler) -> bool:
     return handler.task.done() and all(task.done() for task in handler.stopping)
 
 
-def _failure_of(handler: Handler) -> BaseException | None:
-    """Returns the first error of a cancelled handler that has ended."""
-    errors = (task.exception() for task in (handler.task, *handler.stopping) if not task.cancelled())
-    return next((error for error in errors if error is not None), None)
+def _failures_of(handler: Handler) -> list[BaseException]:
+    """Returns the errors of a cancelled handler's tasks so far. A dead letter has the first."""
+    tasks = (handler.task, *handler.stopping) if handler.is_cancelled and handler.task is not None else ()
+    errors = (task.exception() for task in tasks if task.done() and not task.cancelled())
+    return [*{id(error): error for error in errors if error is not None}.values()]
+
+
+def _log_failures(errors: list[BaseException]) -> None:
+    for error in errors:
+        logging.getLogger("caxton").error("a compensation failed", exc_info=error)
 
 
 def _stop_cancelled() -> None:
@@ -343,6 +350,8 @@ def _stop_cancelled() -> None:
             if task.cancelling() == 0:
                 task.cancel()
                 loop.run_ready()
+        # The `finally` block of an asynchronous generator gets its task only now.
+        _note_stopping(handler)
 
 
 def run() -> int:
@@ -370,7 +379,7 @@ def _finish():
             _own.number = _caxton.own_handler()
         _open[_own.number] = _own
         return OPEN
-    if _own.is_cancelled and _failure_of(_own) is not None:
+    if _own.is_cancelled and _failures_of(_own):
         # A failure of the turn would undo the compensation that has succeeded.
         _finish_other(_own)
         return DONE
@@ -382,8 +391,9 @@ def _finish():
 
 
 def _reply_with_result(handler):
-    if handler.is_cancelled and (error := _failure_of(handler)) is not None:
-        raise error
+    if handler.is_cancelled and (errors := _failures_of(handler)):
+        _log_failures(errors[1:])
+        raise errors[0]
     try:
         value = handler.task.result()
     except asyncio.CancelledError:

@@ -102,10 +102,8 @@ export class Cancellations {
         // The retries of a request to a route have the same id. Each needs an entry of its own.
         const hasMore = !(targets instanceof Error) && targets.filter(isUncancelled).length > 1;
         const result = this.#decide(input, targets, idOf);
-        frames.afterCommit(() => {
-          if (hasMore && typeof result === "string") this.#later(() => this.cancel(input, answer));
-          else answer(result);
-        });
+        if (hasMore && typeof result === "string") this.#later(() => this.cancel(input, answer));
+        else frames.afterCommit(() => answer(result));
       },
     });
   }
