@@ -96,6 +96,26 @@ export async function onMessage({ text, headers }, ctx) {
     await ctx.shield(() => refund("first")).catch(() => refund("second"));
     ctx.signal.throwIfAborted();
   }
+  if (verb === "sibling") {
+    const work = () => (argument === "package" ? call(url("hang"), 1) : fetch(url("hang")));
+    await Promise.all([work().catch(() => note("undone").then(() => { throw new Error("botched"); })), ctx.sleep(1e9)]);
+  }
+  if (verb === "settled") {
+    const steps = [fetch(url("hang")), ctx.sleep(1e9)];
+    try { await Promise.all(steps); } catch (error) {
+      await Promise.allSettled(steps);
+      await note("undone");
+      throw error;
+    }
+  }
+  if (verb === "limited") {
+    // Like a limiter, it runs each job in the chain of the one before.
+    const jobs = [() => fetch(url("hang"))];
+    const work = async () => { for (const job of jobs) await job().catch(() => ctx.signal); };
+    const limit = (job) => new Promise((resolve, reject) => jobs.push(() => Promise.resolve().then(job).then(resolve, reject)));
+    void work();
+    try { await ctx.sleep(1e9); } finally { await limit(() => note("undone")); }
+  }
   if (verb === "wrap") {
     const work = () => call(url("hang"), 1);
     if (argument === "earlier") {
@@ -301,6 +321,28 @@ async def handle(message, ctx):
             except ValueError:
                 await asyncio.gather(pay())
         await fetch("late")
+    if verb == "limited":
+        jobs = asyncio.Queue()
+        async def work():
+            await fetch("hang")
+            await jobs.get()
+            await note("undone")
+            jobs.task_done()
+        worker = asyncio.create_task(work())
+        try:
+            raise ValueError
+        except ValueError:
+            jobs.put_nowait(1)
+            await jobs.join()
+    if verb == "sibling":
+        async def steps():
+            try:
+                yield
+            finally:
+                await note("undone")
+                raise ValueError("botched")
+        async for _ in steps():
+            await fetch("hang")
     if verb == "line":
         async with asyncio.Lock(): await fetch("hang")
     if verb == "beside":
@@ -590,6 +632,21 @@ export function testCancellation(node: KitNode, jobs: Jobs): void {
       expect(await jobs.notes(how)).toEqual(["refunded"]);
     },
   );
+
+  test.for([
+    ["begins after its handler has thrown", "sibling late", "botched"],
+    ["begins after the retries of a package", "sibling retried package", "botched"],
+    [
+      "waits for a job that is not shielded",
+      "limited limited",
+      "the compensation (has awaited|was cancelled)",
+    ],
+  ] as const)("a compensation that %s and fails leaves a dead letter", async ([, text, reason]) => {
+    const name = `${text.split(" ")[1]}-undo`;
+    const result = await jobs.cancelled(text.replace(/ \w+/, ` ${name}`));
+    expect(result).toMatchObject({ ...CANCELLED, message: expect.stringMatching(reason) });
+    expect(await jobs.deadLetters()).toContain(`${CANCELLED.code} ${name}`);
+  });
 
   const verbs = ["shield", "saga", "release", "second"];
   if (jobs.language === "python") verbs.push("last", "nested", "standard");

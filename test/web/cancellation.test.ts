@@ -71,6 +71,12 @@ test("the failure of a compensation that the handler has caught leaves no dead l
   expect(await jobs.deadLetters()).not.toContain(`${CANCELLED.code} handled`);
 });
 
+test("a compensation may first wait until the cancelled steps have settled", async () => {
+  expect(await jobs.cancelled("settled settled")).toMatchObject(CANCELLED);
+  expect(await jobs.notes("settled")).toEqual(["undone"]);
+  expect(await jobs.deadLetters()).not.toContain(`${CANCELLED.code} settled`);
+});
+
 test("the callbacks of a promise's catch and finally can compensate", async () => {
   await jobs.cancelled("callback called");
   expect(await jobs.notes("called")).toEqual(["caught", "one", "two"]);

@@ -6,6 +6,9 @@
  */
 import { chain, chainHandler, type Handler, isInTurn, running, type Shield } from "./handlers.ts";
 
+const CUT_OFF =
+  "the compensation has awaited work that was cancelled. If that is a job of a limiter or a queue, call ctx.shield inside the job";
+
 export function isShielded(): boolean {
   return chain.owner !== undefined && "shielded" in chain.owner;
 }
@@ -14,15 +17,23 @@ export function isShielded(): boolean {
 export function runFor(owner: Handler | Shield | undefined): void {
   chain.owner = owner;
   const cancellation = (owner as Partial<Shield> | undefined)?.shielded?.cancellation;
-  if (cancellation !== undefined) cancellation.hasCompensated = true;
+  if (cancellation === undefined) return;
+  cancellation.hasCompensated = true;
+  (owner as Shield).isCutOff = false;
 }
 
 /** Like `runFor`, for code that gets a rejection. */
 export function rejectFor(owner: Handler | Shield | undefined, error: unknown): void {
   runFor(owner);
-  const { cancellation, outcome } = (owner ?? {}) as Partial<Handler>;
+  if (owner !== undefined && "shielded" in owner) {
+    const stopping = owner.shielded.cancellation;
+    if (stopping?.rejections.has(error) === true && stopping.stops > owner.stops)
+      owner.isCutOff = true;
+    return;
+  }
+  const cancellation = owner?.cancellation;
   // Work that outlives its handler would fill the set.
-  if (cancellation === undefined || outcome!.kind !== "pending") return;
+  if (cancellation === undefined || owner!.outcome.kind !== "pending") return;
   if (!cancellation.failures.has(error)) cancellation.rejections.add(error);
   if (!cancellation.hasCompensated) cancellation.stoppedBy = error;
 }
@@ -30,9 +41,10 @@ export function rejectFor(owner: Handler | Shield | undefined, error: unknown): 
 /** Begins shielded code, which may have caught an error. Returns undefined at the top level of the program. */
 export function enterShield(caught?: unknown): Shield | undefined {
   if (!isInTurn()) return undefined;
-  const shield = { shielded: chainHandler(), outer: chain.owner };
-  shield.shielded.shields = (shield.shielded.shields ?? 0) + 1;
-  shield.shielded.cancellation?.failures.delete(caught);
+  const shielded = chainHandler();
+  const shield = { shielded, outer: chain.owner, stops: shielded.cancellation?.stops ?? 0 };
+  shielded.shields = (shielded.shields ?? 0) + 1;
+  shielded.cancellation?.failures.delete(caught);
   runFor(shield);
   return shield;
 }
@@ -42,9 +54,10 @@ export function failShield(shield: Shield | undefined, error: unknown): unknown 
   if (shield?.shielded.outcome.kind !== "pending") return error;
   const { cancellation } = shield.shielded;
   // Shielded code around it may handle the error.
-  const isOutermost = shield.outer === undefined || !("shielded" in shield.outer);
-  if (isOutermost && cancellation?.rejections.has(error) === false)
-    cancellation.failures.add(error);
+  if (cancellation === undefined || (shield.outer !== undefined && "shielded" in shield.outer))
+    return error;
+  if (!cancellation.rejections.has(error)) cancellation.failures.add(error);
+  else if (shield.isCutOff) cancellation.failures.add(new Error(CUT_OFF));
   return error;
 }
 
@@ -130,7 +143,9 @@ export function refusalFor(
 ): Error | undefined {
   // The compensation has failed, or the node has ended it.
   const isCutOff = outcome.kind === "ended" && outcome.hasFailed;
-  return isInShield && !isCutOff ? undefined : cancellation?.error;
+  if (cancellation === undefined || (isInShield && !isCutOff)) return undefined;
+  cancellation.stops++;
+  return cancellation.error;
 }
 
 /**

@@ -31,6 +31,8 @@ import { reasonOf } from "./show.ts";
 const DONE = 0;
 const OPEN = 1;
 const ALL_HANDLERS = 0;
+/** Longest timeout that counts as the pause between the retries of a package. */
+const RETRY_PAUSE_MS_MAX = 10_000;
 /** Performative of the parts of a reply, by which clients tell them from the reply itself. */
 export const PART = "part";
 
@@ -81,6 +83,10 @@ interface Stopping {
   readonly rejections: Set<unknown>;
   /** The other errors that have left its outermost shielded code since then, and that no `catch` has got. */
   readonly failures: Set<unknown>;
+  /** Its asks at the cancellation, and the pauses of packages since then. A compensation may begin when one of them ends. */
+  readonly waits: Set<Ask | Timer>;
+  /** Counts the asks that the cancellation has ended or refused. */
+  stops: number;
 }
 
 /** Stands for a handler in code whose waits its cancellation leaves alone (see cancellation.ts). */
@@ -88,6 +94,10 @@ export interface Shield {
   readonly shielded: Handler;
   /** The owner of the code around it. */
   outer: Handler | Shield | undefined;
+  /** `Stopping.stops` when the code began. */
+  readonly stops: number;
+  /** Whether the code has last gone on with the rejection of other code that the cancellation has stopped. */
+  isCutOff?: boolean;
 }
 
 /** Error with which the pending asks and sleeps of a failed handler reject. */
@@ -233,10 +243,12 @@ function concludeStopping(): void {
   const mayGoOn = asks.size + timers.size + beforeTimers.size > 0;
   for (const [handler, outcome] of stopping) {
     const isPending = handler.outcome.kind === "pending";
-    if (isPending && mayGoOn && handler.shields) continue;
+    const { waits, failures } = handler.cancellation!;
+    const isWaiting = [...asks.values(), ...timers.values()].some((wait) => waits.has(wait));
+    if (isPending && (isWaiting || (mayGoOn && handler.shields))) continue;
     stopping.delete(handler);
     const errors = new Set(outcome.kind === "failed" ? [outcome.error] : []);
-    for (const error of handler.cancellation!.failures) errors.add(error);
+    for (const error of failures) errors.add(error);
     const [error] = errors;
     if (isPending) conclude(handler, errors.size === 0 ? outcome : { kind: "failed", error });
     // A dead letter has one reason.
@@ -393,6 +405,7 @@ export function answered(message: IncomingMessage): void {
     const error = errorCode === CANCELLED_CODE ? cancellation?.error : undefined;
     // Only shielded asks outlast a cancellation.
     if (cancellation !== undefined && error === undefined) cancellation.hasCompensated = true;
+    if (error !== undefined) cancellation!.stops++;
     waiting.reject(error ?? new AskError(errorCode, text, message.header(FAILURE_HEADER)));
   }
 }
@@ -400,7 +413,15 @@ export function answered(message: IncomingMessage): void {
 /** Called when the message of the turn's handler is cancelled. The host fails the handler's asks. */
 function noticed(error: Cancellation): void {
   if (own.outcome.kind !== "pending") return;
-  own.cancellation = { error, stoppedBy: error, rejections: new Set([error]), failures: new Set() };
+  const waits = new Set([...asks.values()].filter(({ handler }) => handler === own));
+  own.cancellation = {
+    error,
+    stoppedBy: error,
+    rejections: new Set([error]),
+    failures: new Set(),
+    waits,
+    stops: 0,
+  };
   for (const callback of own.onCancel ?? []) callback(error);
   own.onCancel = undefined;
 }
@@ -447,6 +468,9 @@ export function setTimer(
   const timer = { handler: undefined, repeats, set, fire: () => callback(...args) };
   if (waiting === undefined) start(id, timer);
   else waiting.set(id, timer);
+  const { cancellation, outcome } = (chain.owner ?? {}) as Partial<Handler>;
+  if (outcome === PENDING && !repeats && delayMs <= RETRY_PAUSE_MS_MAX)
+    cancellation?.waits.add(timer);
   return id;
 }
 

@@ -10,7 +10,7 @@ import asyncio
 import logging
 import math
 import weakref
-from collections.abc import Coroutine
+from collections.abc import AsyncGenerator, Coroutine
 from contextvars import ContextVar, copy_context
 
 import _caxton
@@ -21,11 +21,12 @@ from .errors import AskError, HandlerEnded, call_ended
 from .failure import how_failed, release_reserve
 from .http import Response
 from .loop import Loop, milliseconds
-from .shields import Shield, is_shielded
+from .shields import Shield, is_shielded, waits_in_cleanup
 
 DONE, OPEN = 0, 1
 _ALL_HANDLERS = 0
 _CANCELLED_CODE = "MESSAGE_CANCELLED"
+_CUT_OFF = "the compensation was cancelled while it waited for a task, a queue or a lock. Make its calls directly"
 
 
 class Handler:
@@ -250,6 +251,17 @@ def start_task(handler: Handler, coroutine: Coroutine) -> asyncio.Task:
     return loop.create_task(coroutine, context=context)
 
 
+def finish_generator(generator: AsyncGenerator[object, object]) -> None:
+    """Lets an asynchronous generator that nothing reads any more run its `finally`, for which a cancelled handler waits."""
+
+    def start() -> None:
+        task, handler = loop.create_task(generator.aclose()), _running.get(None)
+        if handler is not None and handler.is_cancelled and handler.task is not None:
+            handler.stopping = [*handler.stopping, task]
+
+    loop.call_soon(start)
+
+
 def answered(message, number: int, is_failure: bool) -> None:
     _go_on()
     if number == codes.NOTICE_CORRELATION and _own.task is not None:
@@ -348,10 +360,12 @@ def _stop_cancelled() -> None:
         # Oldest first, because a task passes its cancellation on to those that it awaits. A second one would cut their cleanup short.
         for task in _tasks_of(handler):
             if task.cancelling() == 0:
+                if waits_in_cleanup(task, task is handler.task):
+                    cut_off = loop.create_future()
+                    cut_off.set_exception(RuntimeError(_CUT_OFF))
+                    handler.stopping = [*handler.stopping, cut_off]
                 task.cancel()
                 loop.run_ready()
-        # The `finally` block of an asynchronous generator gets its task only now.
-        _note_stopping(handler)
 
 
 def run() -> int:

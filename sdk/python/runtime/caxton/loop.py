@@ -155,10 +155,6 @@ class Loop(asyncio.AbstractEventLoop):
         # Calls the function at once, because there are no threads.
         return self.create_task(asyncio.to_thread(function, *args))
 
-    def finish_generator(self, generator):
-        """Lets an asynchronous generator that nothing reads any more run its `finally`."""
-        self.call_soon(self.create_task, generator.aclose())
-
 
 def _absent(name):
     def method(self, *arguments, **options):

@@ -150,7 +150,7 @@ def _pull():
 
 _entry = sys.modules["_caxton_boot"].Program.entry
 events._set_running_loop(handlers.loop)
-sys.set_asyncgen_hooks(finalizer=handlers.loop.finish_generator)
+sys.set_asyncgen_hooks(finalizer=handlers.finish_generator)
 standard.install()
 if "caxton.library" in sys.modules["_caxton_boot"].Program.modules:
     importlib.import_module("caxton.library").install()

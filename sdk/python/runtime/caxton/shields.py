@@ -46,6 +46,19 @@ def context_of_task() -> Context | None:
     return context
 
 
+def waits_in_cleanup(task: asyncio.Task[Any], is_first: bool) -> bool:
+    """Whether a task waits in an `except` or `finally` block of the author, or a handler's first task in `ctx.shield`."""
+    coroutine: Any = task.get_coro()
+    while (frame := getattr(coroutine, "cr_frame", None)) is not None:
+        code, at = frame.f_code, frame.f_lasti
+        # A TaskGroup waits for its tasks in `__aexit__`.
+        is_exit = _AWAITS_OF_WITH[1] in code.co_code[max(0, at - _AWAIT_BYTES) : at]
+        if code.co_filename in OWN and at in _cleanups_of(code) and not is_exit:
+            return True
+        coroutine = coroutine.cr_await
+    return is_first and task.get_context().get(_shielded, False)
+
+
 def _is_cleaning_up() -> bool:
     """Whether the caller handles an exception, or was called from one of the author's `except` or `finally` blocks."""
     if sys.exception() is not None:
