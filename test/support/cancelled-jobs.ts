@@ -100,6 +100,11 @@ export async function onMessage({ text, headers }, ctx) {
     const work = () => (argument === "package" ? call(url("hang"), 1) : fetch(url("hang")));
     await Promise.all([work().catch(() => note("undone").then(() => { throw new Error("botched"); })), ctx.sleep(1e9)]);
   }
+  if (verb === "twice") await Promise.all([fetch(url("hang")), fetch(url("hang"))]).catch(async (error) => { await note("undone"); throw error; });
+  if (verb === "polling") {
+    void (async () => { for (;;) await Promise.allSettled([fetch(url("poll")), new Promise((resolve) => setTimeout(resolve, 20))]); })();
+    await fetch(url("hang"));
+  }
   if (verb === "settled") {
     const steps = [fetch(url("hang")), ctx.sleep(1e9)];
     try { await Promise.all(steps); } catch (error) {
@@ -329,11 +334,13 @@ async def handle(message, ctx):
             await note("undone")
             jobs.task_done()
         worker = asyncio.create_task(work())
-        try:
-            raise ValueError
-        except ValueError:
-            jobs.put_nowait(1)
-            await jobs.join()
+        async def step():
+            try:
+                raise ValueError
+            except ValueError:
+                jobs.put_nowait(1)
+                await jobs.join()
+        await asyncio.gather(step())
     if verb == "sibling":
         async def steps():
             try:

@@ -71,10 +71,20 @@ test("the failure of a compensation that the handler has caught leaves no dead l
   expect(await jobs.deadLetters()).not.toContain(`${CANCELLED.code} handled`);
 });
 
-test("a compensation may first wait until the cancelled steps have settled", async () => {
-  expect(await jobs.cancelled("settled settled")).toMatchObject(CANCELLED);
-  expect(await jobs.notes("settled")).toEqual(["undone"]);
-  expect(await jobs.deadLetters()).not.toContain(`${CANCELLED.code} settled`);
+test.for([
+  ["a compensation that first waits until the steps have settled", "settled", 1, ["undone"]],
+  ["a compensation that rethrows after another step was cancelled", "twice", 2, ["undone"]],
+] as const)("%s leaves no dead letter", async ([, verb, calls, notes]) => {
+  expect(await jobs.cancelled(`${verb} ${verb}`, "job", calls)).toMatchObject(CANCELLED);
+  expect(await jobs.notes(verb)).toEqual(notes);
+  expect(await jobs.deadLetters()).not.toContain(`${CANCELLED.code} ${verb}`);
+});
+
+test("a loop that swallows its errors does not keep a cancelled handler open", async () => {
+  await jobs.deploy("polling");
+  expect(await jobs.cancelled("polling polled", "polling")).toMatchObject(CANCELLED);
+  expect(await jobs.deadLetters("polling")).toEqual([]);
+  await node.client.agents.suspendAgent({ namespace: "default", name: "polling" });
 });
 
 test("the callbacks of a promise's catch and finally can compensate", async () => {

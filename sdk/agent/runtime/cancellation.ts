@@ -5,9 +5,7 @@
  * code in `ctx.shield`, and the author's `catch` and `finally` blocks (src/compile/languages/cleanups.ts).
  */
 import { chain, chainHandler, type Handler, isInTurn, running, type Shield } from "./handlers.ts";
-
-const CUT_OFF =
-  "the compensation has awaited work that was cancelled. If that is a job of a limiter or a queue, call ctx.shield inside the job";
+import { log } from "./log.ts";
 
 export function isShielded(): boolean {
   return chain.owner !== undefined && "shielded" in chain.owner;
@@ -16,33 +14,23 @@ export function isShielded(): boolean {
 /** Called when code begins or goes on for this owner. */
 export function runFor(owner: Handler | Shield | undefined): void {
   chain.owner = owner;
-  const cancellation = (owner as Partial<Shield> | undefined)?.shielded?.cancellation;
-  if (cancellation === undefined) return;
-  cancellation.hasCompensated = true;
-  (owner as Shield).isCutOff = false;
+  if (owner !== undefined && "shielded" in owner) owner.shielded.cancellation?.continued(owner);
 }
 
 /** Like `runFor`, for code that gets a rejection. */
 export function rejectFor(owner: Handler | Shield | undefined, error: unknown): void {
-  runFor(owner);
-  if (owner !== undefined && "shielded" in owner) {
-    const stopping = owner.shielded.cancellation;
-    if (stopping?.rejections.has(error) === true && stopping.stops > owner.stops)
-      owner.isCutOff = true;
-    return;
-  }
-  const cancellation = owner?.cancellation;
-  // Work that outlives its handler would fill the set.
-  if (cancellation === undefined || owner!.outcome.kind !== "pending") return;
-  if (!cancellation.failures.has(error)) cancellation.rejections.add(error);
-  if (!cancellation.hasCompensated) cancellation.stoppedBy = error;
+  chain.owner = owner;
+  if (owner === undefined) return;
+  if ("shielded" in owner) owner.shielded.cancellation?.rejected(owner, error);
+  // The errors of work that outlives its handler would pile up.
+  else if (owner.outcome.kind === "pending") owner.cancellation?.rejected(undefined, error);
 }
 
 /** Begins shielded code, which may have caught an error. Returns undefined at the top level of the program. */
 export function enterShield(caught?: unknown): Shield | undefined {
   if (!isInTurn()) return undefined;
   const shielded = chainHandler();
-  const shield = { shielded, outer: chain.owner, stops: shielded.cancellation?.stops ?? 0 };
+  const shield = { shielded, outer: chain.owner };
   shielded.shields = (shielded.shields ?? 0) + 1;
   shielded.cancellation?.failures.delete(caught);
   runFor(shield);
@@ -51,13 +39,13 @@ export function enterShield(caught?: unknown): Shield | undefined {
 
 /** Called when shielded code throws. Returns `error`. */
 export function failShield(shield: Shield | undefined, error: unknown): unknown {
-  if (shield?.shielded.outcome.kind !== "pending") return error;
-  const { cancellation } = shield.shielded;
   // Shielded code around it may handle the error.
-  if (cancellation === undefined || (shield.outer !== undefined && "shielded" in shield.outer))
+  if (shield === undefined || (shield.outer !== undefined && "shielded" in shield.outer))
     return error;
-  if (!cancellation.rejections.has(error)) cancellation.failures.add(error);
-  else if (shield.isCutOff) cancellation.failures.add(new Error(CUT_OFF));
+  const { cancellation, outcome } = shield.shielded;
+  if (outcome.kind === "pending") cancellation?.threw(shield, error);
+  else if (cancellation?.isFailure(error) === true)
+    log.error("a compensation failed after its handler had ended:", error);
   return error;
 }
 
@@ -117,14 +105,12 @@ export function runShielded<T>(code: () => T, caught?: unknown): T {
   } catch (error) {
     return fail(error);
   }
-  // The promises of packages have methods of their own, and may begin their work in `then`.
-  if (
-    !(result instanceof Promise) ||
-    result.constructor !== Promise ||
-    Reflect.ownKeys(result).length > 0
-  )
+  // Other kinds of promises may begin their work in `then`.
+  if (!(result instanceof Promise) || result.constructor !== Promise)
     return endShield(shield, result) as T;
   const ended = result.then((value) => endShield(shield, value), fail);
+  // Packages give their promises further methods.
+  void Object.defineProperties(ended, Object.getOwnPropertyDescriptors(result));
   return leaveShield(shield, ended) as T;
 }
 
@@ -136,14 +122,14 @@ export function shieldCallback(callback: unknown): unknown {
   };
 }
 
-/** Returns the error for a new wait of the handler, if it is refused. */
+/** Returns the error for a new wait of the handler if it is refused, and counts the refusal. */
 export function refusalFor(
   { cancellation, outcome }: Handler,
   isInShield = isShielded(),
 ): Error | undefined {
   // The compensation has failed, or the node has ended it.
-  const isCutOff = outcome.kind === "ended" && outcome.hasFailed;
-  if (cancellation === undefined || (isInShield && !isCutOff)) return undefined;
+  const hasFailed = outcome.kind === "ended" && outcome.hasFailed;
+  if (cancellation === undefined || (isInShield && !hasFailed)) return undefined;
   cancellation.stops++;
   return cancellation.error;
 }

@@ -27,12 +27,11 @@ import { log } from "./log.ts";
 import type { IncomingMessage } from "./message.ts";
 import { web } from "./requests.ts";
 import { reasonOf } from "./show.ts";
+import { type ShieldedRun, Stopping } from "./stopping.ts";
 
 const DONE = 0;
 const OPEN = 1;
 const ALL_HANDLERS = 0;
-/** Longest timeout that counts as the pause between the retries of a package. */
-const RETRY_PAUSE_MS_MAX = 10_000;
 /** Performative of the parts of a reply, by which clients tell them from the reply itself. */
 export const PART = "part";
 
@@ -73,31 +72,11 @@ export interface Handler {
   shields?: number;
 }
 
-interface Stopping {
-  readonly error: Cancellation;
-  /** Set when shielded code has run, or its ask has failed, since the cancellation. */
-  hasCompensated?: true;
-  /** The last rejection that the handler's code got before that. It is `error`, or what a package has made of it. */
-  stoppedBy: unknown;
-  /** The rejections that unshielded code has got since the cancellation. Shielded code that rethrows one has not failed. */
-  readonly rejections: Set<unknown>;
-  /** The other errors that have left its outermost shielded code since then, and that no `catch` has got. */
-  readonly failures: Set<unknown>;
-  /** Its asks at the cancellation, and the pauses of packages since then. A compensation may begin when one of them ends. */
-  readonly waits: Set<Ask | Timer>;
-  /** Counts the asks that the cancellation has ended or refused. */
-  stops: number;
-}
-
 /** Stands for a handler in code whose waits its cancellation leaves alone (see cancellation.ts). */
-export interface Shield {
+export interface Shield extends ShieldedRun {
   readonly shielded: Handler;
   /** The owner of the code around it. */
   outer: Handler | Shield | undefined;
-  /** `Stopping.stops` when the code began. */
-  readonly stops: number;
-  /** Whether the code has last gone on with the rejection of other code that the cancellation has stopped. */
-  isCutOff?: boolean;
 }
 
 /** Error with which the pending asks and sleeps of a failed handler reject. */
@@ -140,7 +119,7 @@ let acting: Handler;
 let settled: Handler[] = [];
 
 /** Cancelled handlers whose promise is settled. They end with their last shielded code, which `Promise.all` does not wait for. */
-const stopping = new Map<Handler, Outcome>();
+const ending = new Map<Handler, Outcome>();
 
 /** The handler for which the running code works. owners.ts keeps it up to date, in programs that need it. */
 export const chain: { owner: Handler | Shield | undefined } = { owner: undefined };
@@ -225,10 +204,10 @@ function settle(handler: Handler, outcome: Outcome): void {
   if (handler.outcome.kind !== "pending") return;
   const { cancellation } = handler;
   if (cancellation === undefined) conclude(handler, outcome);
-  else if (!stopping.has(handler)) {
+  else if (!ending.has(handler)) {
     // A handler that returns has had the chance to handle the failures so far.
     if (outcome.kind === "returned") cancellation.failures.clear();
-    stopping.set(handler, outcome.kind === "failed" ? stopped(handler, outcome.error) : outcome);
+    ending.set(handler, outcome.kind === "failed" ? stopped(cancellation, outcome.error) : outcome);
   }
 }
 
@@ -238,15 +217,15 @@ function conclude(handler: Handler, outcome: Outcome): void {
   if (handler !== own) settled.push(handler);
 }
 
-function concludeStopping(): void {
+function concludeCancelled(): void {
   // Shielded code that nothing can continue is a generator that its reader has left.
   const mayGoOn = asks.size + timers.size + beforeTimers.size > 0;
-  for (const [handler, outcome] of stopping) {
+  for (const [handler, outcome] of ending) {
     const isPending = handler.outcome.kind === "pending";
     const { waits, failures } = handler.cancellation!;
     const isWaiting = [...asks.values(), ...timers.values()].some((wait) => waits.has(wait));
     if (isPending && (isWaiting || (mayGoOn && handler.shields))) continue;
-    stopping.delete(handler);
+    ending.delete(handler);
     const errors = new Set(outcome.kind === "failed" ? [outcome.error] : []);
     for (const error of failures) errors.add(error);
     const [error] = errors;
@@ -257,14 +236,9 @@ function concludeStopping(): void {
   }
 }
 
-/**
- * Returns the outcome of a cancelled handler that has thrown. Packages turn a cancellation into errors of their own, so the handler
- * fails only if its error may come from its compensation.
- */
-function stopped(handler: Handler, error: unknown): Outcome {
-  const { hasCompensated, stoppedBy, error: cancellation } = handler.cancellation!;
-  if (hasCompensated && error !== cancellation && error !== stoppedBy)
-    return { kind: "failed", error };
+/** Returns the outcome of a cancelled handler that has thrown. */
+function stopped(cancellation: Stopping, error: unknown): Outcome {
+  if (cancellation.isFailure(error)) return { kind: "failed", error };
   if (!wrapsCode(error, CANCELLED_CODE)) log.error("a cancelled handler failed:", error);
   return STOPPED;
 }
@@ -413,15 +387,10 @@ export function answered(message: IncomingMessage): void {
 /** Called when the message of the turn's handler is cancelled. The host fails the handler's asks. */
 function noticed(error: Cancellation): void {
   if (own.outcome.kind !== "pending") return;
-  const waits = new Set([...asks.values()].filter(({ handler }) => handler === own));
-  own.cancellation = {
+  own.cancellation = new Stopping(
     error,
-    stoppedBy: error,
-    rejections: new Set([error]),
-    failures: new Set(),
-    waits,
-    stops: 0,
-  };
+    [...asks.values()].filter(({ handler }) => handler === own),
+  );
   for (const callback of own.onCancel ?? []) callback(error);
   own.onCancel = undefined;
 }
@@ -469,8 +438,7 @@ export function setTimer(
   if (waiting === undefined) start(id, timer);
   else waiting.set(id, timer);
   const { cancellation, outcome } = (chain.owner ?? {}) as Partial<Handler>;
-  if (outcome === PENDING && !repeats && delayMs <= RETRY_PAUSE_MS_MAX)
-    cancellation?.waits.add(timer);
+  if (outcome === PENDING && !repeats) cancellation?.paused(timer, delayMs);
   return id;
 }
 
@@ -551,7 +519,7 @@ function fail(handler: Handler): void {
  * host. If more code can run after that, the host runs this code and then calls this function again.
  */
 export function finish(): number {
-  if (stopping.size > 0) concludeStopping();
+  if (ending.size > 0) concludeCancelled();
   if (own.outcome.kind === "failed") {
     if (own.cancellation === undefined) host.fail(reasonOf(own.outcome.error));
     // A failure of the turn would undo the compensation that has succeeded.

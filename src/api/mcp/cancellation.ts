@@ -12,7 +12,7 @@ export const SESSION_HEADER = "mcp-session-id";
 /** Enough for about 20,000 keys. */
 const AHEAD_LENGTH_MAX = 1_000_000;
 const KEY_LENGTH_MAX = 1000;
-/** Time after a notification without a call in which its request must begin. A client that reconnects may use its session's ids again later. */
+/** Time after a notification within which the request that it has overtaken must begin. A client that reconnects may use its session's ids again later. */
 const AHEAD_MS_MAX = 2000;
 const CANCELLED_AHEAD = "The call was cancelled before it began.";
 

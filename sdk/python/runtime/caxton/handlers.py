@@ -357,13 +357,13 @@ def _stop_cancelled() -> None:
             continue
         del _to_stop[handler]
         _note_stopping(handler)
+        if any(map(waits_in_cleanup, _tasks_of(handler))):
+            cut_off = loop.create_future()
+            cut_off.set_exception(RuntimeError(_CUT_OFF))
+            handler.stopping = [*handler.stopping, cut_off]
         # Oldest first, because a task passes its cancellation on to those that it awaits. A second one would cut their cleanup short.
         for task in _tasks_of(handler):
             if task.cancelling() == 0:
-                if waits_in_cleanup(task, task is handler.task):
-                    cut_off = loop.create_future()
-                    cut_off.set_exception(RuntimeError(_CUT_OFF))
-                    handler.stopping = [*handler.stopping, cut_off]
                 task.cancel()
                 loop.run_ready()
 

@@ -19,7 +19,8 @@ _CALLS = {opcode.opmap[name] for name in ("CALL", "CALL_KW", "CALL_FUNCTION_EX",
 _AWAITS_OF_WITH = [bytes([opcode.opmap["GET_AWAITABLE"], which]) for which in (1, 2)]
 _AWAIT_BYTES = 14
 
-_shielded = ContextVar("shielded", default=False)
+# Not 0 in shielded code. `Shield` stores the id of its task, because the tasks that this one starts inherit the value.
+_shielded = ContextVar("shielded", default=0)
 _cleanups: dict[CodeType, frozenset[int]] = {}
 
 
@@ -27,14 +28,14 @@ class Shield:
     """The result of `ctx.shield()`."""
 
     def __enter__(self) -> None:
-        self._token = _shielded.set(True)
+        self._token = _shielded.set(id(asyncio.current_task()))
 
     def __exit__(self, *error: object) -> None:
         _shielded.reset(self._token)
 
 
 def is_shielded() -> bool:
-    return _shielded.get() or _is_cleaning_up()
+    return _shielded.get() != 0 or _is_cleaning_up()
 
 
 def context_of_task() -> Context | None:
@@ -42,12 +43,12 @@ def context_of_task() -> Context | None:
     if not _is_cleaning_up():
         return None
     context = copy_context()
-    context.run(_shielded.set, True)
+    context.run(_shielded.set, 1)
     return context
 
 
-def waits_in_cleanup(task: asyncio.Task[Any], is_first: bool) -> bool:
-    """Whether a task waits in an `except` or `finally` block of the author, or a handler's first task in `ctx.shield`."""
+def waits_in_cleanup(task: asyncio.Task[Any]) -> bool:
+    """Whether a task waits in an `except` or `finally` block of the author, or in a `ctx.shield` of its own."""
     coroutine: Any = task.get_coro()
     while (frame := getattr(coroutine, "cr_frame", None)) is not None:
         code, at = frame.f_code, frame.f_lasti
@@ -56,7 +57,7 @@ def waits_in_cleanup(task: asyncio.Task[Any], is_first: bool) -> bool:
         if code.co_filename in OWN and at in _cleanups_of(code) and not is_exit:
             return True
         coroutine = coroutine.cr_await
-    return is_first and task.get_context().get(_shielded, False)
+    return task.get_context().get(_shielded) == id(task)
 
 
 def _is_cleaning_up() -> bool:

@@ -1,0 +1,80 @@
+/**
+ * Follows a handler from the cancellation of its message to its end, and tells the failures of its compensation from the errors
+ * that the cancellation itself has caused. Packages turn a cancellation into errors of their own, so only the way of an error shows that.
+ */
+import type { Cancellation } from "./ask-error.ts";
+
+const CUT_OFF =
+  "the compensation has awaited work that was cancelled. If that is a job of a limiter or a queue, call ctx.shield inside the job";
+/** Bounds for the timeouts that count as pauses between the retries of a package. An endless loop must not keep the handler open. */
+const PAUSE_MS_MAX = 10_000;
+const PAUSES_MAX = 5;
+
+/** The facts about one run of shielded code. */
+export interface ShieldedRun {
+  /** Value of `Stopping.stops` when the code began, or last got a result. */
+  stops?: number;
+  /** Whether its last `await` was rejected because the cancellation has stopped other code. */
+  isCutOff?: boolean;
+}
+
+export class Stopping {
+  readonly error: Cancellation;
+  /** The handler's asks at the cancellation, and its pauses since then. A compensation may begin when one of them ends. */
+  readonly waits: Set<object>;
+  /** The errors that have left the outermost shielded code, and that no `catch` has got. */
+  readonly failures = new Set<unknown>();
+  /** Counts the asks that the cancellation has ended or refused. */
+  stops = 0;
+  /** True when shielded code has run, or its ask has failed. */
+  hasCompensated = false;
+  /** The last rejection that the handler's code got before that. It is `error`, or what a package has made of it. */
+  #stoppedBy: unknown;
+  /** The other errors that unshielded code has got. Shielded code that rethrows one has not failed. */
+  readonly #rejections: Set<unknown>;
+  #pauses = 0;
+  #stopsAtPause = 0;
+
+  constructor(error: Cancellation, asks: Iterable<object>) {
+    this.error = this.#stoppedBy = error;
+    this.#rejections = new Set([error]);
+    this.waits = new Set(asks);
+  }
+
+  /** Called when unshielded code sets a timeout. */
+  paused(timer: object, delayMs: number): void {
+    const isRetry = this.stops > this.#stopsAtPause && delayMs <= PAUSE_MS_MAX;
+    if (!isRetry || this.#pauses++ >= PAUSES_MAX) return;
+    this.#stopsAtPause = this.stops;
+    this.waits.add(timer);
+  }
+
+  /** Called when shielded code begins, or goes on with a result. */
+  continued(run: ShieldedRun): void {
+    this.hasCompensated = true;
+    run.stops = this.stops;
+    run.isCutOff = false;
+  }
+
+  /** Called when code gets a rejection. `run` is undefined if the code is not shielded. */
+  rejected(run: ShieldedRun | undefined, error: unknown): void {
+    if (run !== undefined) {
+      this.hasCompensated = true;
+      run.isCutOff = this.#rejections.has(error) && this.stops > (run.stops ?? 0);
+      return;
+    }
+    if (!this.failures.has(error)) this.#rejections.add(error);
+    if (!this.hasCompensated) this.#stoppedBy = error;
+  }
+
+  /** Called when the outermost shielded code throws. */
+  threw(run: ShieldedRun, error: unknown): void {
+    if (!this.#rejections.has(error)) this.failures.add(error);
+    else if (run.isCutOff === true) this.failures.add(new Error(CUT_OFF));
+  }
+
+  /** Whether the error that the handler has thrown may come from its compensation. */
+  isFailure(error: unknown): boolean {
+    return this.hasCompensated && error !== this.error && error !== this.#stoppedBy;
+  }
+}
