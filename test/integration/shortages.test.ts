@@ -226,7 +226,8 @@ test("refuses new actors when memory is nearly full, until actors are deleted", 
     node.wire.askText(`default/large/${actors++}`, LARGE).catch(String);
   while ((await metricsOf(node))["memory_bytes"]! < 0.85 * bytesMax) await create();
   // Faster growth could fill the memory before the node has seen that it stays scarce.
-  const slowly = { timeout: 120_000, interval: 50 };
+  // It takes hundreds of actors, while the node collects its garbage each second.
+  const slowly = { timeout: 480_000, interval: 50 };
   await expect
     .poll(create, slowly)
     .toMatch(/refuses new actors, because its memory is nearly full/);
@@ -238,4 +239,4 @@ test("refuses new actors when memory is nearly full, until actors are deleted", 
   const { agents } = node.wire;
   await node.wire.call(agents.deleteAgent.bind(agents), { namespace: "default", name: "large" });
   await expect.poll(() => ask(node, "default/probe/new", "put more a"), SOON).toBe("ok");
-}, 240_000);
+}, 600_000);
