@@ -100,6 +100,10 @@ export async function onMessage({ text, headers }, ctx) {
     const work = () => (argument === "package" ? call(url("hang"), 1) : fetch(url("hang")));
     await Promise.all([work().catch(() => note("undone").then(() => { throw new Error("botched"); })), ctx.sleep(1e9)]);
   }
+  if (verb === "branch") {
+    const step = async () => { try { await fetch(url("hang")); } finally { await ctx.ask("default/absent/x", ""); } };
+    await Promise.all([step(), ctx.sleep(1e9)]);
+  }
   if (verb === "twice") await Promise.all([fetch(url("hang")), fetch(url("hang"))]).catch(async (error) => { await note("undone"); throw error; });
   if (verb === "polling") {
     void (async () => { for (;;) await Promise.allSettled([fetch(url("poll")), new Promise((resolve) => setTimeout(resolve, 20))]); })();
@@ -429,6 +433,12 @@ const FILES = {
   python: { "agent.py": PYTHON },
 };
 
+/** The bundler turns each `await` of this program into a `yield`. */
+export const WITH_ASYNC_HOOKS = {
+  ...FILES.typescript,
+  "index.ts": `import { AsyncLocalStorage } from "node:async_hooks"; new AsyncLocalStorage(); ${TYPESCRIPT}`,
+};
+
 export const CANCELLED = { code: "MESSAGE_CANCELLED" };
 
 /** Stands for a model. It answers `/hang` and `/gate` only when a test says so, and never ends `/endless`. */
@@ -475,10 +485,14 @@ export class Jobs {
     this.language = language;
   }
 
-  async deploy(agent: string, spec: object = {}): Promise<void> {
+  async deploy(
+    agent: string,
+    spec: object = {},
+    files: Record<string, string> = FILES[this.language],
+  ): Promise<void> {
     const { url } = this.server;
     const own = { config: { server: url }, egress: [{ host: url, idempotent: true }], ...spec };
-    const value = { language: this.language, files: FILES[this.language] };
+    const value = { language: this.language, files };
     const manifest = manifestOf(agent, own);
     await this.#node.client.deploy({ manifest, source: { $case: "bundle", value } });
   }

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { connect } from "../../sdk/client-ts/index.ts";
 import { CancelOutcome } from "../../src/gen/caxton/v1/message.ts";
-import { CANCELLED, Jobs, testCancellation } from "../support/cancelled-jobs.ts";
+import { CANCELLED, Jobs, testCancellation, WITH_ASYNC_HOOKS } from "../support/cancelled-jobs.ts";
 import { allAsleep, SLEEPY } from "../support/sleepy-servers.ts";
 import { until } from "../support/until.ts";
 import { KitNode } from "./kit-node.ts";
@@ -78,6 +78,25 @@ test.for([
   expect(await jobs.cancelled(`${verb} ${verb}`, "job", calls)).toMatchObject(CANCELLED);
   expect(await jobs.notes(verb)).toEqual(notes);
   expect(await jobs.deadLetters()).not.toContain(`${CANCELLED.code} ${verb}`);
+});
+
+describe("in a program that imports async_hooks", () => {
+  beforeAll(() => jobs.deploy("hooked", {}, WITH_ASYNC_HOOKS));
+
+  test.for([
+    ["branch", 1, true],
+    ["limited", 1, true],
+    ["settled", 1, false],
+    ["twice", 2, false],
+    ["handled", 1, false],
+  ] as const)(
+    "only a failed compensation leaves a dead letter (%s)",
+    async ([verb, calls, fails]) => {
+      const name = `${verb}-hooked`;
+      expect(await jobs.cancelled(`${verb} ${name}`, "hooked", calls)).toMatchObject(CANCELLED);
+      expect((await jobs.deadLetters("hooked")).includes(`${CANCELLED.code} ${name}`)).toBe(fails);
+    },
+  );
 });
 
 test("a loop that swallows its errors does not keep a cancelled handler open", async () => {

@@ -20,10 +20,13 @@ export function runFor(owner: Handler | Shield | undefined): void {
 /** Like `runFor`, for code that gets a rejection. */
 export function rejectFor(owner: Handler | Shield | undefined, error: unknown): void {
   chain.owner = owner;
-  if (owner === undefined) return;
-  if ("shielded" in owner) owner.shielded.cancellation?.rejected(owner, error);
+  if (owner !== undefined) noteRejection(owner, error);
+}
+
+export function noteRejection(owner: Handler | Shield, error: unknown): void {
+  const [handler, shield] = "shielded" in owner ? [owner.shielded, owner] : [owner, undefined];
   // The errors of work that outlives its handler would pile up.
-  else if (owner.outcome.kind === "pending") owner.cancellation?.rejected(undefined, error);
+  if (handler.outcome.kind === "pending") handler.cancellation?.rejected(shield, error);
 }
 
 /** Begins shielded code, which may have caught an error. Returns undefined at the top level of the program. */

@@ -4,8 +4,8 @@
  *
  * `await` of the engine does not call `then`, so the node wraps its operands (src/compile/languages/awaits.ts).
  */
-import { rejectFor, runFor } from "./cancellation.ts";
-import { chain } from "./handlers.ts";
+import { leaveShield, noteRejection, rejectFor, runFor } from "./cancellation.ts";
+import { chain, type Shield } from "./handlers.ts";
 
 export { chain };
 export {
@@ -24,6 +24,10 @@ type Then = (this: unknown, done?: unknown, failed?: unknown) => unknown;
 const NativePromise = Promise;
 const attach = Reflect.get(Promise.prototype, "then") as Then;
 const RESOLVED = Promise.resolve();
+
+function isNative(value: unknown): boolean {
+  return value instanceof NativePromise && value.constructor === NativePromise;
+}
 
 function owned(callback: unknown, restore: typeof rejectFor): unknown {
   if (typeof callback !== "function") return callback;
@@ -44,8 +48,7 @@ export function awaited(value: unknown): Promise<unknown> {
   const { owner } = chain;
   const restore = (): void => runFor(owner);
   // The engine calls `then` of other kinds of promises in a job of its own. Some of them begin their work only there.
-  const isNative = value instanceof NativePromise && value.constructor === NativePromise;
-  if (!isNative && typeof value === "object") attach.call(RESOLVED, restore);
+  if (!isNative(value) && typeof value === "object") attach.call(RESOLVED, restore);
   const promise = NativePromise.resolve(value);
   attach.call(promise, restore, (error: unknown) => rejectFor(owner, error));
   return promise;
@@ -62,4 +65,14 @@ export function iterated(source: AsyncIterable<unknown> | Iterable<unknown>): ob
     return: () => awaited(iterator.return?.(undefined) ?? {}),
   };
   return { [Symbol.asyncIterator]: () => steps };
+}
+
+/**
+ * Like `leaveShield`, for the operand of a `yield`. The bundler turns each `await` into one if the program imports `async_hooks`. The code
+ * that drives such a generator is not shielded, so the rejection would pass for an error that the cancellation has caused.
+ */
+export function yielded(shield: Shield | undefined, value: unknown): unknown {
+  if (shield !== undefined && isNative(value))
+    attach.call(value, undefined, (error: unknown) => noteRejection(shield, error));
+  return leaveShield(shield, value);
 }

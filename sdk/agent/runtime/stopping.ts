@@ -32,6 +32,8 @@ export class Stopping {
   #stoppedBy: unknown;
   /** The other errors that unshielded code has got. Shielded code that rethrows one has not failed. */
   readonly #rejections: Set<unknown>;
+  /** The errors that shielded code has got or thrown. They don't count as rejections when they reach other code. */
+  readonly #ofShields = new Set<unknown>();
   #pauses = 0;
   #stopsAtPause = 0;
 
@@ -60,15 +62,17 @@ export class Stopping {
   rejected(run: ShieldedRun | undefined, error: unknown): void {
     if (run !== undefined) {
       this.hasCompensated = true;
+      this.#ofShields.add(error);
       run.isCutOff = this.#rejections.has(error) && this.stops > (run.stops ?? 0);
       return;
     }
-    if (!this.failures.has(error)) this.#rejections.add(error);
+    if (!this.#ofShields.has(error)) this.#rejections.add(error);
     if (!this.hasCompensated) this.#stoppedBy = error;
   }
 
   /** Called when the outermost shielded code throws. */
   threw(run: ShieldedRun, error: unknown): void {
+    this.#ofShields.add(error);
     if (!this.#rejections.has(error)) this.failures.add(error);
     else if (run.isCutOff === true) this.failures.add(new Error(CUT_OFF));
   }

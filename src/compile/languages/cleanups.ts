@@ -107,7 +107,7 @@ export function shieldCleanups(
         if (argument) visit(argument, state);
         wrap(start, "resumeShield", end);
         if (delegate) wrap(insertions.code.indexOf("*", start) + 1, "shieldSteps", end);
-        else if (argument) wrap(start + "yield".length, "leaveShield", end);
+        else if (argument) wrap(start + "yield".length, "yielded", end);
         else {
           // No operand can be added: another wrapper may end at the keyword.
           add(start, `(${RUNTIME_VARIABLE}.leaveShield(${SHIELD}), `);
