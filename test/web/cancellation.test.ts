@@ -2,7 +2,8 @@
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { connect } from "../../sdk/client-ts/index.ts";
 import { CancelOutcome } from "../../src/gen/caxton/v1/message.ts";
-import { CANCELLED, Jobs, testCancellation, WITH_ASYNC_HOOKS } from "../support/cancelled-jobs.ts";
+import { CANCELLED, Jobs, testCancellation } from "../support/cancelled-jobs.ts";
+import { WITH_ASYNC_HOOKS } from "../support/job-programs.ts";
 import { allAsleep, SLEEPY } from "../support/sleepy-servers.ts";
 import { until } from "../support/until.ts";
 import { KitNode } from "./kit-node.ts";
@@ -97,6 +98,12 @@ describe("in a program that imports async_hooks", () => {
       expect((await jobs.deadLetters("hooked")).includes(`${CANCELLED.code} ${name}`)).toBe(fails);
     },
   );
+});
+
+test("ctx.shield returns a promise that has methods of its own", async () => {
+  const result = jobs.start("decorated decorated");
+  (await server.called("hang/decorated")).end();
+  expect(await result).toBe("");
 });
 
 test("a loop that swallows its errors does not keep a cancelled handler open", async () => {

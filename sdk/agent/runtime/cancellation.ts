@@ -64,12 +64,14 @@ export function leaveShield(shield: Shield | undefined, value?: unknown): unknow
   return value;
 }
 
-/** Called when shielded code goes on after a `yield`. Returns `value`. */
-export function resumeShield(shield: Shield | undefined, value?: unknown): unknown {
+/** Called when shielded code goes on after a `yield`, with its result if it has not thrown. Returns that result. */
+export function resumeShield(shield: Shield | undefined, ...result: [unknown?]): unknown {
+  const [value] = result;
   if (shield === undefined || chain.owner === shield) return value;
   // Each step of a generator may have another caller.
   shield.outer = chain.owner;
-  runFor(shield);
+  if (result.length === 0) chain.owner = shield;
+  else runFor(shield);
   return value;
 }
 
@@ -111,10 +113,11 @@ export function runShielded<T>(code: () => T, caught?: unknown): T {
   // Other kinds of promises may begin their work in `then`.
   if (!(result instanceof Promise) || result.constructor !== Promise)
     return endShield(shield, result) as T;
-  const ended = result.then((value) => endShield(shield, value), fail);
-  // Packages give their promises further methods.
-  void Object.defineProperties(ended, Object.getOwnPropertyDescriptors(result));
-  return leaveShield(shield, ended) as T;
+  const ended = Promise.prototype.then.call(result, (value) => endShield(shield, value), fail);
+  if (Reflect.ownKeys(result).length === 0) return leaveShield(shield, ended) as T;
+  // A package has given its promise further methods, so the caller needs that one.
+  ended.catch(() => undefined);
+  return leaveShield(shield, result) as T;
 }
 
 /** Wraps the argument of a `catch` or `finally` method. Those of the top level stay as they are, because they may be part of a schema. */

@@ -69,7 +69,7 @@ export function iterated(source: AsyncIterable<unknown> | Iterable<unknown>): ob
 
 /**
  * Like `leaveShield`, for the operand of a `yield`. The bundler turns each `await` into one if the program imports `async_hooks`. The code
- * that drives such a generator is not shielded, so the rejection would pass for an error that the cancellation has caused.
+ * that drives such a generator is not shielded, so the rejection would count as an error that the cancellation has caused. The promise then counts as handled.
  */
 export function yielded(shield: Shield | undefined, value: unknown): unknown {
   if (shield !== undefined && isNative(value))

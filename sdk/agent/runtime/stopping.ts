@@ -1,6 +1,6 @@
 /**
  * Follows a handler from the cancellation of its message to its end, and tells the failures of its compensation from the errors
- * that the cancellation itself has caused. Packages turn a cancellation into errors of their own, so only the way of an error shows that.
+ * that the cancellation itself has caused. Packages turn a cancellation into errors of their own, so this depends on which code has got an error first.
  */
 import type { Cancellation } from "./ask-error.ts";
 
@@ -8,7 +8,7 @@ const CUT_OFF =
   "the compensation has awaited work that was cancelled. If that is a job of a limiter or a queue, call ctx.shield inside the job";
 /** Bounds for the timeouts that count as pauses between the retries of a package. An endless loop must not keep the handler open. */
 const PAUSE_MS_MAX = 10_000;
-const PAUSES_MAX = 5;
+const PAUSES_PER_ASK = 5;
 
 /** The facts about one run of shielded code. */
 export interface ShieldedRun {
@@ -34,19 +34,20 @@ export class Stopping {
   readonly #rejections: Set<unknown>;
   /** The errors that shielded code has got or thrown. They don't count as rejections when they reach other code. */
   readonly #ofShields = new Set<unknown>();
-  #pauses = 0;
+  #pausesLeft: number;
   #stopsAtPause = 0;
 
   constructor(error: Cancellation, asks: Iterable<object>) {
     this.error = this.#stoppedBy = error;
     this.#rejections = new Set([error]);
     this.waits = new Set(asks);
+    this.#pausesLeft = PAUSES_PER_ASK * Math.max(1, this.waits.size);
   }
 
   /** Called when unshielded code sets a timeout. */
   paused(timer: object, delayMs: number): void {
     const isRetry = this.stops > this.#stopsAtPause && delayMs <= PAUSE_MS_MAX;
-    if (!isRetry || this.#pauses++ >= PAUSES_MAX) return;
+    if (!isRetry || this.#pausesLeft-- <= 0) return;
     this.#stopsAtPause = this.stops;
     this.waits.add(timer);
   }

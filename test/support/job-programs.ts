@@ -1,0 +1,436 @@
+/** The agents whose messages the tests of cancellation cancel. */
+
+/** Like the SDKs of model providers, it retries each failed call, and ignores the name of the error. */
+const PACKAGE = `
+export async function call(url, delayMs) {
+  for (let attempt = 1; ; attempt++) {
+    try { return await fetch(url); } catch (cause) {
+      if (attempt === 3) throw new Error("Connection error.", { cause });
+      await new Promise((resolve) => setTimeout(resolve, delayMs));
+    }
+  }
+}`;
+
+/** A message is `verb name argument`. The actor with the key `name` keeps the notes of the job. */
+const TYPESCRIPT = `
+import { TerminalError } from "caxton";
+import { call } from "model";
+const notes = [];
+export async function onMessage({ text, headers }, ctx) {
+  const [verb, name, argument, key, ...keys] = text.split(" ");
+  const at = (key) => "default/" + ctx.agent + "/" + key;
+  const url = (path) => ctx.config("server") + "/" + path + "/" + name;
+  const note = (text) => ctx.ask(at(name), "note - " + text);
+  const below = (level, options) => ctx.ask(at(key ?? name + level), ["chain", name, level, ...keys].join(" "), { timeoutMs: 1e9, ...options });
+  if (verb === "note") return void notes.push(argument + Object.keys(headers));
+  if (verb === "notes") return notes;
+  if (verb === "fail") throw new Error("broken at " + Date.now());
+  if (verb === "chain") {
+    try { await (argument === "0" ? fetch(url("hang")) : below(argument - 1)); }
+    finally {
+      await note("asked" + argument);
+      await fetch(url("undo" + argument), { method: "POST" });
+      ctx.send(at(name), "note - sent" + argument);
+    }
+  }
+  if (verb === "waits") {
+    const waits = [fetch(url("hang")), ctx.sleep(1e9), ctx.event("e", { timeoutMs: 1e9 }).message];
+    const results = await Promise.allSettled(waits);
+    const later = await Promise.allSettled([fetch(url("late")), ctx.sleep(1), note("late")]);
+    const all = [...results, ...later].every(({ reason }) => reason === ctx.signal.reason);
+    return all && ctx.signal.reason.code + " " + ctx.signal.reason.name;
+  }
+  if (verb === "stream") {
+    const reader = (await fetch(url("endless"))).body.getReader();
+    const { value } = await reader.read();
+    try { await Promise.all([fetch(url("hang")), ctx.sleep(1e9)]); } catch { return value; }
+  }
+  if (verb === "ignore") {
+    try { await fetch(url("hang")); } catch { await ctx.sleep(1e9); }
+  }
+  if (verb === "insist") {
+    const nap = () => new Promise((resolve) => setTimeout(resolve, 10));
+    const insist = async () => {
+      await ctx.sleep(1e9).catch(() => {});
+      await nap();
+      notes.push(await fetch(url("late")).then(() => "called", ({ code }) => code));
+    };
+    try { await fetch(url("hang")); } finally { await insist(); }
+  }
+  if (verb === "botch") {
+    try { await fetch(url("hang")); } catch (cause) {
+      ctx.send(at(name), "note - sent");
+      if (argument === "long") for (let i = 0; i < 1e6; i++);
+      throw argument === "terminal" ? new TerminalError("botched") : new Error("botched", { cause });
+    }
+  }
+  if (verb === "parallel") {
+    const step = async (path) => {
+      try { await fetch(url("hang")); } catch (error) {
+        if ((await fetch(url(path))).status !== 200) throw new Error("botched " + path);
+        await note(path);
+        throw error;
+      }
+    };
+    const steps = Promise.all([step("gate-a"), step("gate-b")]);
+    return argument === "partial" ? steps.catch(() => "partial") : steps;
+  }
+  if (verb === "beside") {
+    const refund = async () => { await fetch(url("gate")); await fetch(url("undo")); await note("refunded"); };
+    await Promise.all([ctx.shield(refund), fetch(url("hang"))]);
+    return "shipped";
+  }
+  if (verb === "handled") {
+    const refund = (path) => fetch(url(path)).then(() => { if (path === "first") throw new Error("botched"); });
+    await Promise.allSettled([fetch(url("hang"))]);
+    try { await ctx.shield(() => refund("first")); } catch { await refund("second"); }
+    await ctx.shield(() => refund("first")).catch(() => refund("second"));
+    ctx.signal.throwIfAborted();
+  }
+  if (verb === "sibling") {
+    const work = () => (argument === "package" ? call(url("hang"), 1) : fetch(url("hang")));
+    await Promise.all([work().catch(() => note("undone").then(() => { throw new Error("botched"); })), ctx.sleep(1e9)]);
+  }
+  if (verb === "branch") {
+    const step = async () => { try { await fetch(url("hang")); } finally { await ctx.ask("default/absent/x", ""); } };
+    await Promise.all([step(), ctx.sleep(1e9)]);
+  }
+  if (verb === "decorated") {
+    const promise = Object.assign(fetch(url("hang")), { own: true });
+    if (ctx.shield(() => promise) !== promise) throw new Error("a copy");
+    await promise;
+  }
+  if (verb === "twice") await Promise.all([fetch(url("hang")), fetch(url("hang"))]).catch(async (error) => { await note("undone"); throw error; });
+  if (verb === "polling") {
+    void (async () => { for (;;) await Promise.allSettled([fetch(url("poll")), new Promise((resolve) => setTimeout(resolve, 20))]); })();
+    await fetch(url("hang"));
+  }
+  if (verb === "settled") {
+    const steps = [fetch(url("hang")), ctx.sleep(1e9)];
+    try { await Promise.all(steps); } catch (error) {
+      await Promise.allSettled(steps);
+      await note("undone");
+      throw error;
+    }
+  }
+  if (verb === "limited") {
+    // Like a limiter, it runs each job in the chain of the one before.
+    const jobs = [() => fetch(url("hang"))];
+    const work = async () => { for (const job of jobs) await job().catch(() => ctx.signal); };
+    const limit = (job) => new Promise((resolve, reject) => jobs.push(() => Promise.resolve().then(job).then(resolve, reject)));
+    void work();
+    try { await ctx.sleep(1e9); } finally { await limit(() => note("undone")); }
+  }
+  if (verb === "wrap") {
+    const work = () => call(url("hang"), 1);
+    if (argument === "earlier") {
+      try { JSON.parse("{"); } catch { await note("undone"); }
+      await work();
+    }
+    if (argument === "catch") try { await work(); } catch (error) { await note("undone"); throw error; }
+    if (argument === "finally") try { await work(); } finally { await note("undone"); }
+    if (argument === "callback") await work().finally(() => note("undone"));
+  }
+  if (verb === "spoil") {
+    const pay = async () => { await fetch(url("hang")); throw new Error("botched"); };
+    if (argument === "running") await ctx.shield(pay);
+    if (argument === "asking") await ctx.shield(() => ctx.ask(at(name), "spoil " + name + " receiver"));
+    if (argument === "receiver") await fetch(url("hang")).then(() => { throw new TerminalError("botched"); });
+    if (argument === "rethrown") try { await ctx.shield(pay); } catch (error) { await note("undone"); throw error; }
+    if (argument === "before") try { await ctx.shield(() => JSON.parse("botched")); } finally { await fetch(url("hang")); }
+  }
+  if (verb === "leave") {
+    const attempt = (code) => Promise.resolve().then(code).then(() => notes.push("done"), () => notes.push("refused"));
+    const leave = async () => {
+      let body;
+      const upload = fetch(url("late"), { method: "POST", body: new ReadableStream({ start: (given) => (body = given) }), duplex: "half" });
+      await ctx.sleep(1e9).catch(() => {});
+      body.close();
+      await Promise.all([
+        () => upload,
+        () => fetch(url("late"), { signal: AbortSignal.timeout(1e9) }),
+        () => note("late"),
+        () => ctx.send(at(name), "note - late"),
+        () => ctx.state.put("late", ""),
+        () => ctx.sleep(1),
+      ].map(attempt));
+      await new Promise((resolve) => (AbortSignal.timeout(1).onabort = resolve));
+      await new Promise((resolve) => setTimeout(resolve, 1));
+      await attempt(() => fetch(url("late")));
+    };
+    try { await fetch(url("hang")); } finally {
+      void leave();
+      await (argument === "throws" ? Promise.reject(new Error("botched")) : ctx.sleep(1e9));
+    }
+  }
+  if (["shield", "saga", "release", "second"].includes(verb)) {
+    const pay = async () => { await fetch(url("hang")); await note("paid"); };
+    if (verb === "shield") await ctx.shield(pay);
+    else if (verb === "release") try { await ctx.sleep(1); } finally { await pay(); }
+    else if (verb === "second") await ctx.sleep(1).finally(pay);
+    else try { throw new Error("failed"); } catch { await pay(); }
+    await fetch(url("late"));
+  }
+  if (verb === "abandon") {
+    const controller = new AbortController();
+    const asked = below(0, { signal: controller.signal, cancel: argument !== "keep" });
+    await fetch(url("gate"));
+    controller.abort();
+    if (argument === "uncaught") await asked;
+    return asked.catch(() => "abandoned");
+  }
+  if (verb === "retry") await Promise.all([call(url("hang"), 1), call(url("hang"), 200).catch(() => note("ended"))]);
+  if (verb === "callback") await fetch(url("hang")).catch(() => note("caught")).finally(async () => { await note("one"); await note("two"); });
+  if (verb === "tagged") {
+    const tag = ([text]) => note(text);
+    try { await fetch(url("hang")); } finally { await tag\`tagged\`; }
+  }
+  if (verb === "delegate") {
+    async function* undo() { await note("one"); yield; await note("two"); }
+    async function* work() {
+      try { await fetch(url("hang")); } finally {
+        try { yield; } catch { await note("thrown"); }
+        yield* undo();
+        await note("three");
+      }
+    }
+    const steps = work();
+    await steps.next();
+    await note("refused").catch(() => {});
+    await steps.throw(new Error());
+    await note("refused").catch(() => {});
+    await steps.next();
+  }
+  if (verb === "resume") {
+    const steps = (function* () { try { throw 1; } catch { yield 1; yield 2; } })();
+    steps.next();
+    try { await fetch(url("hang")); } finally { steps.next(); await note("resumed"); }
+  }
+  if (verb === "leak") {
+    const parse = async () => { try { JSON.parse("{"); } catch { await note("caught"); } };
+    const steps = async () => { try { JSON.parse("{"); } catch { for await (const text of (0, ["a", "b"])) await note(text); } };
+    const nested = async () => { try { JSON.parse("{"); } catch { for await (const text of await await ["c"]) await note(text); } };
+    await parse();
+    await steps();
+    await nested();
+    await fetch(url("hang"));
+  }
+}`;
+
+const PYTHON = `
+import asyncio, caxton, contextlib, time
+
+notes = []
+
+async def handle(message, ctx):
+    verb, name, argument = [*message.text.split(), "", ""][:3]
+    at = lambda key: f"default/{ctx.agent}/{key}"
+    fetch = lambda path, **options: ctx.fetch(f"{ctx.config('server')}/{path}/{name}", **options)
+    note = lambda text: ctx.ask(at(name), f"note - {text}")
+    below = lambda level, **options: ctx.ask(at(f"{name}{level}"), f"chain {name} {level}", timeout=None, **options)
+    if verb == "note":
+        notes.append(argument + "".join(message.headers))
+    if verb == "notes":
+        return notes
+    if verb == "fail":
+        raise ValueError(f"broken at {time.time()}")
+    if verb == "chain":
+        try:
+            await (fetch("hang") if argument == "0" else below(int(argument) - 1))
+        finally:
+            await note(f"asked{argument}")
+            await fetch(f"undo{argument}", method="POST")
+            ctx.send(at(name), f"note - sent{argument}")
+    if verb == "waits":
+        waits = [asyncio.ensure_future(each) for each in (fetch("hang"), ctx.sleep(1e6), ctx.event("e", timeout=None).message, asyncio.Event().wait())]
+        try:
+            await asyncio.gather(*waits, return_exceptions=True)
+            await fetch("late")
+        except asyncio.CancelledError:
+            return ctx.cancelled and all(each.cancelled() for each in waits) and "MESSAGE_CANCELLED AbortError"
+    if verb == "stream":
+        parts = (await fetch("endless", stream=True)).parts()
+        first = await anext(parts) or await anext(parts)
+        try:
+            await asyncio.gather(fetch("hang"), anext(parts))
+        except asyncio.CancelledError:
+            return first
+    if verb == "ignore":
+        try:
+            await fetch("hang")
+        except asyncio.CancelledError:
+            await ctx.sleep(1e6)
+    if verb == "botch":
+        try:
+            await fetch("hang")
+        finally:
+            ctx.send(at(name), "note - sent")
+            for _ in range(1_000_000 if argument == "long" else 0):
+                pass
+            raise (caxton.TerminalError if argument == "terminal" else ValueError)("botched")
+    if verb == "parallel":
+        async def book(path):
+            try:
+                await fetch("hang")
+            except asyncio.CancelledError:
+                if (await fetch(path)).status != 200:
+                    raise ValueError(f"botched {path}")
+                await note(path)
+                raise
+        try:
+            await asyncio.gather(book("gate-a"), book("gate-b"))
+        except asyncio.CancelledError:
+            if argument != "partial":
+                raise
+            return "partial"
+    if verb in ("shield", "saga", "release", "second", "last", "nested", "standard"):
+        async def pay():
+            await fetch("hang")
+            await note("paid")
+        if verb == "shield":
+            with ctx.shield():
+                await pay()
+        elif verb == "standard":
+            await asyncio.shield(pay())
+        elif verb == "release":
+            try:
+                await ctx.sleep(0.001)
+            finally:
+                await pay()
+        elif verb in ("second", "last", "nested"):
+            async def insist():
+                for _ in range(2):
+                    with contextlib.suppress(Exception):
+                        await ctx.ask("default/absent/x", "")
+                await pay()
+            try:
+                if verb == "second":
+                    raise ValueError
+            except ValueError:
+                await insist()
+            finally:
+                if verb == "last":
+                    await insist()
+            try:
+                if verb == "nested":
+                    raise ValueError
+            except ValueError as error:
+                with contextlib.suppress(KeyError):
+                    try:
+                        await insist()
+                    except KeyError:
+                        pass
+        else:
+            try:
+                raise ValueError
+            except ValueError:
+                await asyncio.gather(pay())
+        await fetch("late")
+    if verb == "limited":
+        jobs = asyncio.Queue()
+        async def work():
+            await fetch("hang")
+            await jobs.get()
+            await note("undone")
+            jobs.task_done()
+        worker = asyncio.create_task(work())
+        async def step():
+            try:
+                raise ValueError
+            except ValueError:
+                jobs.put_nowait(1)
+                await jobs.join()
+        await asyncio.gather(step())
+    if verb == "sibling":
+        async def steps():
+            try:
+                yield
+            finally:
+                await note("undone")
+                raise ValueError("botched")
+        async for _ in steps():
+            await fetch("hang")
+    if verb == "line":
+        async with asyncio.Lock(): await fetch("hang")
+    if verb == "beside":
+        async def refund():
+            with ctx.shield():
+                await fetch("gate")
+                await fetch("undo")
+                await note("refunded")
+        async def ship():
+            await fetch("hang")
+        if argument == "gather":
+            await asyncio.gather(refund(), ship())
+        else:
+            async with asyncio.TaskGroup() as group:
+                group.create_task(refund())
+                group.create_task(ship())
+        return "shipped"
+    if verb == "enter":
+        @contextlib.asynccontextmanager
+        async def entered(path):
+            yield await fetch(path)
+        try:
+            async with entered("hang"):
+                await note("entered")
+        finally:
+            async with entered("undo"):
+                await note("left")
+    if verb == "leak":
+        try:
+            raise ValueError
+        except ValueError:
+            with contextlib.suppress(Exception):
+                await ctx.ask("default/absent/x", "")
+        await fetch("hang")
+    if verb in ("after", "loop"):
+        async def insist():
+            with contextlib.suppress(Exception):
+                await ctx.ask("default/absent/x", "")
+            await fetch("hang")
+        async def after():
+            try:
+                return int("none")
+            except ValueError:
+                pass
+            await insist()
+        async def steps():
+            yield
+        async def loop():
+            with contextlib.suppress(ValueError):
+                int("0")
+            async for _ in steps():
+                pass
+            await insist()
+        await (after() if verb == "after" else loop())
+    if verb == "abandon":
+        asked = below(0, cancel=argument != "keep")
+        await fetch("gate")
+        asked.cancel()
+        if argument == "uncaught":
+            raise ValueError
+        return "abandoned"
+    if verb == "group":
+        async def step(text):
+            try:
+                await fetch("hang")
+            finally:
+                await note(f"{text}1")
+                await note(f"{text}2")
+        stray = asyncio.create_task(step("stray"))
+        async with asyncio.TaskGroup() as group:
+            group.create_task(step("a"))
+            group.create_task(step("b"))
+`;
+
+export const FILES = {
+  typescript: { "index.ts": TYPESCRIPT, "node_modules/model/index.js": PACKAGE },
+  python: { "agent.py": PYTHON },
+};
+
+/** The bundler turns each `await` of this program into a `yield`. */
+export const WITH_ASYNC_HOOKS = {
+  ...FILES.typescript,
+  "index.ts": `import { AsyncLocalStorage } from "node:async_hooks"; new AsyncLocalStorage(); ${TYPESCRIPT}`,
+};
