@@ -50,7 +50,7 @@ const OF_MIGRATIONS = [
 ].map((name) => `caxton/upgrade/${name}.py`);
 /** Matches the runtime files whose docstrings and annotations no agent sees, so that `slimmed` can remove them. */
 export const SLIMMED =
-  /^caxton\/(upgrade\/|adapters\/|web\/(?!rooms)|(draft|failure|handlers|json_values|loop|model_json|runtime|standard)\.py$)/;
+  /^caxton\/(upgrade\/|adapters\/|web\/(?!rooms)|(draft|failure|handlers|json_values|loop|model_json|runtime|shields|standard|task_groups|tasks)\.py$)/;
 /** Included only in programs that may have an ASGI application. */
 const OF_APPS = ["caxton/upgrade/startup/", "caxton/web/asgi.py"];
 /** Included only in programs with a file of httpx, anyio or an API client. */
