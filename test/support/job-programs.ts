@@ -135,6 +135,7 @@ export async function onMessage({ text, headers }, ctx) {
     const pay = async () => { await fetch(url("hang")); throw new Error("botched"); };
     if (argument === "running") await ctx.shield(pay);
     if (argument === "asking") await ctx.shield(() => ctx.ask(at(name), "spoil " + name + " receiver"));
+    if (argument === "stored") await ctx.shield(() => [ctx.ask(at(name), "spoil " + name + " receiver")])[0];
     if (argument === "receiver") await fetch(url("hang")).then(() => { throw new TerminalError("botched"); });
     if (argument === "rethrown") try { await ctx.shield(pay); } catch (error) { await note("undone"); throw error; }
     if (argument === "before") try { await ctx.shield(() => JSON.parse("botched")); } finally { await fetch(url("hang")); }

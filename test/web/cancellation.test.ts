@@ -53,7 +53,7 @@ test.each(["earlier", "catch", "finally", "callback"])(
   },
 );
 
-test.each(["running", "asking", "rethrown", "before"])(
+test.each(["running", "asking", "stored", "rethrown", "before"])(
   "shielded code that began before the cancellation and fails leaves a dead letter (%s)",
   async (how) => {
     const name = `spoilt-${how}`;
