@@ -26,6 +26,15 @@ test("each task of a handler is cancelled once, so that its cleanup finishes", a
   await expect.poll(async () => (await jobs.notes("tasks")).sort()).toEqual(all);
 });
 
+test("a cleanup that is cut off leaves a dead letter also if its author had cancelled the task", async () => {
+  const result = jobs.start("recancelled recancelled");
+  const call = await jobs.server.called("hang/recancelled");
+  await jobs.cancel("recancelled");
+  call.end();
+  expect(await result).toMatchObject(CANCELLED);
+  expect(await jobs.deadLetters()).toContain(`${CANCELLED.code} recancelled`);
+});
+
 test.for([
   ["the body of an `async with` in one line", "line", []],
   ["the entering of an `async with`, except in a finally block", "enter", ["left"]],

@@ -351,6 +351,17 @@ async def handle(message, ctx):
                 raise ValueError("botched")
         async for _ in steps():
             await fetch("hang")
+    if verb == "recancelled":
+        async def child():
+            try:
+                await asyncio.Event().wait()
+            finally:
+                await fetch("hang")
+                await asyncio.Event().wait()
+        task = asyncio.create_task(child())
+        await ctx.sleep(0.001)
+        task.cancel()
+        await task
     if verb == "line":
         async with asyncio.Lock(): await fetch("hang")
     if verb == "beside":

@@ -83,7 +83,8 @@ export function shieldSteps(shield: Shield | undefined, source: Source): Source 
   const stepOf = (steps: Steps, name: string): Steps[string] =>
     steps[name] &&
     ((...args) => {
-      resumeShield(shield);
+      if (name === "throw") resumeShield(shield);
+      else resumeShield(shield, undefined);
       return leaveShield(shield, steps[name]!(...args));
     });
   const wrapped: Source = {};

@@ -9,6 +9,8 @@ const CUT_OFF =
 /** Bounds for the timeouts that count as pauses between the retries of a package. An endless loop must not keep the handler open. */
 const PAUSE_MS_MAX = 10_000;
 const PAUSES_PER_ASK = 5;
+/** Below the default grace period. */
+const PAUSES_TOTAL_MS_MAX = 50_000;
 
 /** The facts about one run of shielded code. */
 export interface ShieldedRun {
@@ -35,6 +37,7 @@ export class Stopping {
   /** The errors that shielded code has got or thrown. They don't count as rejections when they reach other code. */
   readonly #ofShields = new Set<unknown>();
   #pausesLeft: number;
+  #pausedMs = 0;
   #stopsAtPause = 0;
 
   constructor(error: Cancellation, asks: Iterable<object>) {
@@ -47,7 +50,10 @@ export class Stopping {
   /** Called when unshielded code sets a timeout. */
   paused(timer: object, delayMs: number): void {
     const isRetry = this.stops > this.#stopsAtPause && delayMs <= PAUSE_MS_MAX;
-    if (!isRetry || this.#pausesLeft-- <= 0) return;
+    if (!isRetry || this.#pausesLeft === 0 || this.#pausedMs + delayMs > PAUSES_TOTAL_MS_MAX)
+      return;
+    this.#pausesLeft--;
+    this.#pausedMs += delayMs;
     this.#stopsAtPause = this.stops;
     this.waits.add(timer);
   }

@@ -357,7 +357,8 @@ def _stop_cancelled() -> None:
             continue
         del _to_stop[handler]
         _note_stopping(handler)
-        if any(task.cancelling() == 0 and waits_in_cleanup(task) for task in _tasks_of(handler)):
+        # A task that was cancelled before counts too, because the task that awaits it passes this cancellation on.
+        if any(map(waits_in_cleanup, _tasks_of(handler))):
             cut_off = loop.create_future()
             cut_off.set_exception(RuntimeError(_CUT_OFF))
             handler.stopping = [*handler.stopping, cut_off]
