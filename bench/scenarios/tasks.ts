@@ -72,7 +72,7 @@ async function measureDbos(packages: string, url: string, options: TasksOptions)
       },
       allCores,
     );
-  // The best rate is that of the second run.
+  // The second run overwrites `dbos_per_second_best`.
   const alone = await at(POLLING_MS.alone, LANES.slice(0, 1));
   return { ...alone, ...(await at(POLLING_MS.loaded, LANES.slice(1))) };
 }

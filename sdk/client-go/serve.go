@@ -83,7 +83,7 @@ func LogTo(logger *slog.Logger) ServeOption { return func(s *serveSettings) { s.
 //
 // When ctx ends, Serve takes no further tasks, and returns nil once the running ones have ended and their results are
 // durable. If no node confirms a result within a lease, or within 5 seconds once [AbortAfter] has passed, it drops
-// them with a warning. [Client.Close] cancels the handlers, and lets Serve return nil at once. Until then, Serve waits
+// the rest with a warning. [Client.Close] cancels the handlers, and lets Serve return nil at once. Until then, Serve waits
 // for any outage, and fails only if a node refuses the program for good, such as for a missing permission.
 func (c *Client) Serve(ctx context.Context, queue string, handler TaskHandler, options ...ServeOption) error {
 	s := serveSettings{slots: 10, abortAfter: math.MaxInt64, logger: slog.Default()}

@@ -147,7 +147,7 @@ func failureOf(ctx context.Context, err error) *caxtonv1.TaskReport {
 	return &caxtonv1.TaskReport{Kind: kindOf(ctx, err), Error: string(text[:min(len(text), errorCharactersMax)])}
 }
 
-// kindOf searches like [errors.As], which would stop at the first mark, and never in a cycle.
+// kindOf searches all nested errors. [errors.As] would stop at the first match, and loop forever in a cycle.
 func kindOf(ctx context.Context, err error) caxtonv1.TaskReportKind {
 	kind := caxtonv1.TaskReportKind_TASK_REPORT_KIND_FAILED
 	if ctx.Err() != nil {

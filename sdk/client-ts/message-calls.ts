@@ -30,7 +30,7 @@ const BATCH_BYTES = 256 * 1024;
 /** Bounds for what a call, and each of its headers, has besides its texts and its content. */
 const CALL_BYTES = 160;
 const HEADER_BYTES = 16;
-const RETRY_AGE_MS_MAX = 0xffffffff;
+export const RETRY_AGE_MS_MAX = 0xffffffff;
 
 type Answer = SendMessageResponse | AskResponse;
 

@@ -66,7 +66,7 @@ export class TaskAttempt {
   /** The newest progress, until it is written. */
   progress: TaskReport | undefined;
   readonly #timeoutAtMs: number;
-  /** Why the lease has ended, once a node has said that it has. */
+  /** Reason for the lease's end. Set when a node first reports that end. */
   #ending: string | undefined;
   #controller: AbortController | undefined;
   #reason: Error | undefined;

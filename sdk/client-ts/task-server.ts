@@ -348,7 +348,7 @@ export class QueueServer implements TaskServer {
     this.#idleMs = isRunning ? undefined : (this.#idleMs ?? nowMs);
     const waitMs = Math.max(STOP_WAIT_MS, this.#isAborting ? 0 : this.#leaseMs);
     if (nowMs - (this.#idleMs ?? nowMs) <= waitMs) return;
-    // Without `done`, at which the node would run these tasks again as if they had not begun.
+    // Ends the stream without `done`, which would make the node run these tasks again as unstarted.
     this.#giveUp();
     this.#attempts.clear();
     this.#unstarted.clear();

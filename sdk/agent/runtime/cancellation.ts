@@ -7,11 +7,18 @@
 import { chain, chainHandler, type Handler, isInTurn, running, type Shield } from "./handlers.ts";
 import { log } from "./log.ts";
 
+const NativePromise = Promise;
+
+/** Whether the value is a promise of the engine, and not of a subclass. */
+export function isNative(value: unknown): value is Promise<unknown> {
+  return value instanceof NativePromise && value.constructor === NativePromise;
+}
+
 export function isShielded(): boolean {
   return chain.owner !== undefined && "shielded" in chain.owner;
 }
 
-/** Called when code begins or goes on for this owner. */
+/** Called when code starts or resumes for this owner. */
 export function runFor(owner: Handler | Shield | undefined): void {
   chain.owner = owner;
   if (owner !== undefined && "shielded" in owner) owner.shielded.cancellation?.continued(owner);
@@ -58,13 +65,13 @@ export function endShield(shield: Shield | undefined, value?: unknown): unknown 
   return leaveShield(shield, value);
 }
 
-/** Called when shielded code pauses, because its caller goes on then. Returns `value`. */
+/** Called when shielded code pauses, because its caller resumes then. Returns `value`. */
 export function leaveShield(shield: Shield | undefined, value?: unknown): unknown {
   if (shield !== undefined) chain.owner = shield.outer;
   return value;
 }
 
-/** Called when shielded code goes on after a `yield`, with its result if it has not thrown. Returns that result. */
+/** Called when shielded code resumes after a `yield`. `result` is absent if the `yield` threw. Returns the result. */
 export function resumeShield(shield: Shield | undefined, ...result: [unknown?]): unknown {
   const [value] = result;
   if (shield === undefined || chain.owner === shield) return value;
@@ -112,11 +119,14 @@ export function runShielded<T>(code: () => T, caught?: unknown): T {
     return fail(error);
   }
   // Other kinds of promises may begin their work in `then`.
-  if (!(result instanceof Promise) || result.constructor !== Promise)
-    return endShield(shield, result) as T;
-  const ended = Promise.prototype.then.call(result, (value) => endShield(shield, value), fail);
+  if (!isNative(result)) return endShield(shield, result) as T;
+  const ended = NativePromise.prototype.then.call(
+    result,
+    (value) => endShield(shield, value),
+    fail,
+  );
   if (Reflect.ownKeys(result).length === 0) return leaveShield(shield, ended) as T;
-  // A package has given its promise further methods, so the caller needs that one.
+  // Returns the original promise, because a package has added properties to it.
   ended.catch(() => undefined);
   return leaveShield(shield, result) as T;
 }

@@ -218,20 +218,23 @@ function conclude(handler: Handler, outcome: Outcome): void {
 }
 
 function concludeCancelled(): void {
-  // Shielded code that nothing can continue is a generator that its reader has left.
+  // Shielded code that no ask or timer can resume belongs to an abandoned generator.
   const mayGoOn = asks.size + timers.size + beforeTimers.size > 0;
   for (const [handler, outcome] of ending) {
     const isPending = handler.outcome.kind === "pending";
     const { waits, failures } = handler.cancellation!;
-    const isWaiting = [...asks.values(), ...timers.values()].some((wait) => waits.has(wait));
+    const isWaiting =
+      waits.size > 0 && [...asks.values(), ...timers.values()].some((wait) => waits.has(wait));
     if (isPending && (isWaiting || (mayGoOn && handler.shields))) continue;
     ending.delete(handler);
     const errors = new Set(outcome.kind === "failed" ? [outcome.error] : []);
     for (const error of failures) errors.add(error);
     const [error] = errors;
-    if (isPending) conclude(handler, errors.size === 0 ? outcome : { kind: "failed", error });
-    // A dead letter has one reason.
-    if (isPending) errors.delete(error);
+    if (isPending) {
+      conclude(handler, errors.size === 0 ? outcome : { kind: "failed", error });
+      // The dead letter has this error, and the log the others.
+      errors.delete(error);
+    }
     for (const other of errors) log.error("a compensation failed:", other);
   }
 }

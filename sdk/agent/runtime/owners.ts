@@ -4,7 +4,7 @@
  *
  * `await` of the engine does not call `then`, so the node wraps its operands (src/compile/languages/awaits.ts).
  */
-import { leaveShield, noteRejection, rejectFor, runFor } from "./cancellation.ts";
+import { isNative, leaveShield, noteRejection, rejectFor, runFor } from "./cancellation.ts";
 import { chain, type Shield } from "./handlers.ts";
 
 export { chain };
@@ -24,10 +24,6 @@ type Then = (this: unknown, done?: unknown, failed?: unknown) => unknown;
 const NativePromise = Promise;
 const attach = Reflect.get(Promise.prototype, "then") as Then;
 const RESOLVED = Promise.resolve();
-
-function isNative(value: unknown): boolean {
-  return value instanceof NativePromise && value.constructor === NativePromise;
-}
 
 function owned(callback: unknown, restore: typeof rejectFor): unknown {
   if (typeof callback !== "function") return callback;
@@ -69,7 +65,8 @@ export function iterated(source: AsyncIterable<unknown> | Iterable<unknown>): ob
 
 /**
  * Like `leaveShield`, for the operand of a `yield`. The bundler turns each `await` into one if the program imports `async_hooks`. The code
- * that drives such a generator is not shielded, so the rejection would count as an error that the cancellation has caused. The promise then counts as handled.
+ * that drives such a generator is not shielded, so the rejection would count as an error that the cancellation has caused.
+ * Side effect: the promise is marked as handled.
  */
 export function yielded(shield: Shield | undefined, value: unknown): unknown {
   if (shield !== undefined && isNative(value))

@@ -1,6 +1,6 @@
 /**
- * Follows a handler from the cancellation of its message to its end, and tells the failures of its compensation from the errors
- * that the cancellation itself has caused. Packages turn a cancellation into errors of their own, so this depends on which code has got an error first.
+ * Tracks a cancelled handler until it ends, and distinguishes compensation failures from errors caused by the cancellation.
+ * Packages wrap the cancellation in their own errors, so an error is classified by the code that receives it first.
  */
 import type { Cancellation } from "./ask-error.ts";
 
@@ -14,7 +14,7 @@ const PAUSES_TOTAL_MS_MAX = 50_000;
 
 /** The facts about one run of shielded code. */
 export interface ShieldedRun {
-  /** Value of `Stopping.stops` when the code began, or last got a result. */
+  /** Value of `Stopping.stops` when the code started, or last resumed without an error. */
   stops?: number;
   /** Whether its last `await` was rejected because the cancellation has stopped other code. */
   isCutOff?: boolean;
@@ -24,17 +24,17 @@ export class Stopping {
   readonly error: Cancellation;
   /** The handler's asks at the cancellation, and its pauses since then. A compensation may begin when one of them ends. */
   readonly waits: Set<object>;
-  /** The errors that have left the outermost shielded code, and that no `catch` has got. */
+  /** The errors that have left the outermost shielded code, and that no `catch` has caught. */
   readonly failures = new Set<unknown>();
   /** Counts the asks that the cancellation has ended or refused. */
   stops = 0;
   /** True when shielded code has run, or its ask has failed. */
   hasCompensated = false;
-  /** The last rejection that the handler's code got before that. It is `error`, or what a package has made of it. */
+  /** The last rejection before the compensation began: `error`, or a package's wrapper of it. */
   #stoppedBy: unknown;
-  /** The other errors that unshielded code has got. Shielded code that rethrows one has not failed. */
+  /** The other errors that unshielded code has received. Shielded code that rethrows one has not failed. */
   readonly #rejections: Set<unknown>;
-  /** The errors that shielded code has got or thrown. They don't count as rejections when they reach other code. */
+  /** The errors that shielded code has received or thrown. They don't count as rejections when they reach other code. */
   readonly #ofShields = new Set<unknown>();
   #pausesLeft: number;
   #pausedMs = 0;
@@ -58,14 +58,14 @@ export class Stopping {
     this.waits.add(timer);
   }
 
-  /** Called when shielded code begins, or goes on with a result. */
+  /** Called when shielded code starts, or resumes from an `await` or `yield` that has not thrown. */
   continued(run: ShieldedRun): void {
     this.hasCompensated = true;
     run.stops = this.stops;
     run.isCutOff = false;
   }
 
-  /** Called when code gets a rejection. `run` is undefined if the code is not shielded. */
+  /** Called when code receives a rejection. `run` is undefined if the code is not shielded. */
   rejected(run: ShieldedRun | undefined, error: unknown): void {
     if (run !== undefined) {
       this.hasCompensated = true;

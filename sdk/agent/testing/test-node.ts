@@ -32,6 +32,7 @@ import { createLogger } from "../../../src/base/log/log.ts";
 import { OutgoingMessage } from "../../../src/gen/caxton/v1/message.ts";
 import { type RunningServer, startServer } from "../../../src/node/server.ts";
 import { CaxtonError, type CaxtonClient, connect, contentOf } from "../../client-ts/index.ts";
+import { RETRY_AGE_MS_MAX } from "../../client-ts/message-calls.ts";
 import { type NextWork, skipTime } from "./skip-time.ts";
 import { TestPrograms } from "./test-programs.ts";
 import { openSocket } from "./test-socket.ts";
@@ -47,9 +48,6 @@ const SETTINGS = [
   "storage.sizeBytesMax=67108864",
   "log.level=error",
 ];
-
-/** Longer than any `limits.dedupWindowMs`. */
-const RETRY_AGE_MS = 2 ** 32 - 1;
 
 /** Folders in the directory of a node. */
 const DATA = "data";
@@ -156,7 +154,8 @@ class LocalNode implements TestNode {
    * never delivers so late a retry, and refuses it as a reuse if an ask has its id.
    */
   #hasArrived(id: string, receiver: string): Promise<boolean> {
-    const message = OutgoingMessage.create({ id, receiver, retryAgeMs: RETRY_AGE_MS });
+    // This age exceeds any `limits.dedupWindowMs`.
+    const message = OutgoingMessage.create({ id, receiver, retryAgeMs: RETRY_AGE_MS_MAX });
     return this.#running
       .call(({ messages }) => messages.sendMessage({ message }))
       .then(
@@ -202,7 +201,7 @@ class LocalNode implements TestNode {
     this.#running.crash(directory);
     const ending = this.#running.end();
     this.#endings.push(ending);
-    // Otherwise the old server would still listen there.
+    // Waits for the old server to release its fixed ports.
     if (this.#setup.sets.some((set) => /\.port=(?!0$)/.test(set))) await ending;
     this.#running = await Incarnation.start(directory, this.#setup);
   }

@@ -105,7 +105,12 @@ export { idempotencyKeyOf, messageIdPrefix } from "./message-id.ts";
 export type { Message } from "./message.ts";
 export { type AfterRestore, doubtUntilMs, OLD_WORK_HEADER, type Resumption } from "./old-work.ts";
 export { ASK_AT_DEADLINE, TIMER_AT_DUE, TIMER_AT_PAYLOAD } from "./older-effects.ts";
-export { HTTP_CONTENT_TYPE, RESERVED_NAMESPACE, servedByNode } from "./served-by-node.ts";
+export {
+  HTTP_CONTENT_TYPE,
+  httpServerOf,
+  RESERVED_NAMESPACE,
+  servedByNode,
+} from "./served-by-node.ts";
 export { TASK_ADDRESS } from "./task-headers.ts";
 export { QUEUE_NAME, QUEUE_NAME_RULE } from "./task-rules.ts";
 export {

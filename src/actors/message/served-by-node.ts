@@ -24,6 +24,11 @@ const SERVICES = [
 
 export type NodeService = (typeof SERVICES)[number][0];
 
+/** Returns the server in an unescaped address `caxton/http/<server>`. */
+export function httpServerOf(address: string): string {
+  return address.split("/")[2]!;
+}
+
 /** Returns what the node does with the ask whose envelope begins at `offset`. Undefined if the ask goes to an actor. */
 export function servedByNode(bytes: Buffer, offset: number): NodeService | undefined {
   const { receiver, extensions } = envelopeParts(bytes, offset);

@@ -20,7 +20,7 @@ const CANCELLED_AHEAD = "The call was cancelled before it began.";
 export type WatchCancellation = (cancel: () => Promise<unknown>) => () => void;
 
 const calls = new Map<string, () => void>();
-/** Times of the notifications without a call. One can overtake a long request. */
+/** Arrival times of notifications that match no call. A notification can overtake a large request. */
 const ahead = new LruCache<string, number>(AHEAD_LENGTH_MAX);
 
 /** The key includes the caller's name, so that a session's id is of no use to another caller. */

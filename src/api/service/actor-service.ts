@@ -1,5 +1,5 @@
 import type { ActivityOrder, ActorInfo, ActorWait } from "../../actors/contract/index.ts";
-import { plainAddress } from "../../actors/message/index.ts";
+import { httpServerOf, plainAddress } from "../../actors/message/index.ts";
 import {
   type Actor,
   ActorOrder,
@@ -77,7 +77,7 @@ export function actorService(api: ApiContext): Methods<ActorServiceService> {
 
 function encodeWait({ kind, name, ...wait }: ActorWait): Wait {
   const plain = plainAddress(name);
-  return { ...wait, kind: WAIT_KIND[kind], name: kind === "http" ? plain.split("/")[2]! : plain };
+  return { ...wait, kind: WAIT_KIND[kind], name: kind === "http" ? httpServerOf(plain) : plain };
 }
 
 function actorFilter(request: ListActorsRequest) {

@@ -174,11 +174,7 @@ class Upload {
     const { agent, route, partBytes } = this.#target;
     const { content, headers } = this.request;
     const id = headers?.[REQUEST_ID_HEADER];
-    const part = this.#part(
-      at,
-      content.subarray(at, at + partBytes),
-      id === undefined ? {} : { [REQUEST_ID_HEADER]: id },
-    );
+    const part = this.#part(at, content.subarray(at, at + partBytes), id);
     this.#hasBegun = true;
     const { reply } = await this.#api.kernel.messages.ask({
       ...part,
@@ -195,10 +191,10 @@ class Upload {
     throw new CaxtonError("MESSAGE_TOO_LARGE", text);
   }
 
-  #part(at: number, content: Uint8Array, more: AskInput["headers"] = {}): AskInput {
+  #part(at: number, content: Uint8Array, requestId?: string): AskInput {
     const { receiver, client } = this.request;
     const headers = {
-      ...more,
+      ...(requestId !== undefined && { [REQUEST_ID_HEADER]: requestId }),
       [BODY_ID_HEADER]: this.id,
       [BODY_AT_HEADER]: String(at),
       [BODY_BYTES_HEADER]: String(this.request.content.length),

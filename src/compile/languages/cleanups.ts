@@ -76,9 +76,11 @@ export function shieldCleanups(
   };
   for (const block of blocks) {
     const parameter = clauses.get(block)?.param;
-    if (parameter === null) add(block.start, `(${CAUGHT}) `);
-    const caught =
-      parameter?.type === "Identifier" ? parameter.name : parameter === null ? CAUGHT : "";
+    let caught = parameter?.type === "Identifier" ? parameter.name : "";
+    if (parameter === null) {
+      caught = CAUGHT;
+      add(block.start, `(${CAUGHT}) `);
+    }
     add(block.start + 1, `const ${SHIELD} = ${RUNTIME_VARIABLE}.enterShield(${caught}); try {`);
     const failed = `catch (error) { throw ${RUNTIME_VARIABLE}.failShield(${SHIELD}, error); }`;
     add(block.end - 1, `} ${failed} finally { ${RUNTIME_VARIABLE}.endShield(${SHIELD}); }`);

@@ -48,12 +48,13 @@ export async function* takenBack(
       const effect = lastingEffect(step.effects, at);
       if (effect === undefined) continue;
       counts[effect.kind]++;
+      if (effect.kind === "reply") continue;
       const { nowMs: atMs } = step.fields;
       const isKeyed =
         (effect.kind === "http" || effect.kind === "task") &&
         supports(walk.partition.clusterVersion, "timedCallKeys");
       const messageId = isKeyed ? idempotencyKeyOf(effect.messageId, atMs) : effect.messageId;
-      if (effect.kind !== "reply") effects.push({ ...effect, messageId, turn: walk.turn, atMs });
+      effects.push({ ...effect, messageId, turn: walk.turn, atMs });
       if (effects.length > LISTED_EFFECTS_MAX) effects.shift();
     }
   }

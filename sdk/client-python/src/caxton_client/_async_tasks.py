@@ -42,7 +42,7 @@ class AsyncTaskServer:
         """Takes no further tasks, and returns when the running ones have ended and their results are durable.
 
         `abort` also cancels their handlers. A handler must not await this method, because it would wait for itself.
-        If no node confirms a result within a lease, or within 5 s with `abort`, they are dropped with a warning.
+        If no node confirms a result within a lease, or within 5 s with `abort`, the rest are dropped with a warning.
         """
         self._server.stop(abort)
         await self._end()

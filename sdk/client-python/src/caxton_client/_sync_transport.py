@@ -136,7 +136,7 @@ class _Stream:
 
 
 class _Duplex(_Stream):
-    """A thread of gRPC reads `requests`, up to None. It takes one, and frees `space`, when it has sent the last."""
+    """A gRPC thread reads `requests`, up to None. After sending one, it takes the next and frees `space`."""
 
     def __init__(
         self,

@@ -81,7 +81,7 @@ class Attempt:
         self.final: TaskReport | None = None
         timeout = offered.timeout_ms / 1000
         self._timeout_at = now + (max(timeout / 2, timeout - DELIVERY) or math.inf)
-        # Why the handler was aborted, and why a node has ended the lease.
+        # Reasons for the handler's abort and for the lease's end.
         self._reason: str | None = None
         self._ending: str | None = None
         self.interrupt: Callable[[str], object] = lambda reason: None

@@ -15,6 +15,7 @@ import {
   isCancellationNotice,
 } from "../../message/cancellation.ts";
 import { receiverOf } from "../../message/envelope.ts";
+import { httpServerOf } from "../../message/served-by-node.ts";
 import { queueNameOf } from "../../message/task-rules.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import type { Actor, Handler, PendingAsk } from "../state/actor.ts";
@@ -87,12 +88,12 @@ export class CancelledHandlers {
   #startGrace(actor: Actor, rootSeq: number): void {
     const handler = actor.handlers.get(rootSeq);
     if (handler === undefined) return;
-    if (this.#isHeld(actor)) this.#interrupted.add(handler);
+    if (this.#isUnableToRun(actor)) this.#interrupted.add(handler);
     else this.#interrupted.delete(handler);
     this.#deadlines.push(this.#host.clock.servedMs() + graceMsOf(actor), { actor, rootSeq });
   }
 
-  #isHeld(actor: Actor): boolean {
+  #isUnableToRun(actor: Actor): boolean {
     return unavailabilityOf(actor.agent, actor) !== undefined || this.#host.oldWork.holdMs > 0;
   }
 
@@ -102,7 +103,7 @@ export class CancelledHandlers {
       const { actor, rootSeq } = this.#deadlines.pop()!;
       const handler = actor.handlers.get(rootSeq);
       if (handler === undefined) continue;
-      if (this.#interrupted.has(handler) || this.#isHeld(actor)) {
+      if (this.#interrupted.has(handler) || this.#isUnableToRun(actor)) {
         this.#startGrace(actor, rootSeq);
         continue;
       }
@@ -124,7 +125,7 @@ function unfinished({ asks }: Actor, rootSeq: number): string {
 function nameOf({ task, request, receiver }: PendingAsk): string[] {
   if (task !== undefined) return [`a task in the queue ${queueNameOf(task.envelope)}`];
   if (request !== undefined)
-    return [`an HTTP call to ${plainAddress(receiverOf(request.envelope)).split("/")[2]}`];
+    return [`an HTTP call to ${httpServerOf(plainAddress(receiverOf(request.envelope)))}`];
   return receiver === "" ? [] : [`an ask to the agent ${agentOf(receiver)}`];
 }
 

@@ -47,7 +47,7 @@ final class Leases {
     /** True if the final report is written on the present stream. */
     private boolean isWritten;
 
-    /** Why the lease has ended, once a node has said that it has. */
+    /** Reason for the lease's end. Set when a node first reports that end. */
     private String ending;
 
     Attempt(Task task) {

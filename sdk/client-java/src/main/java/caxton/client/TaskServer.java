@@ -61,7 +61,7 @@ public final class TaskServer implements AutoCloseable {
   /** Number of the streams that have ended since the last admission. */
   private int failures;
 
-  /** Time of the last check at which no stop was waiting only for a node. */
+  /** Start of a stop's wait for a node. Reset while handlers run, and by each answer. */
   private long busyNs = System.nanoTime();
 
   private boolean isDraining;
@@ -108,7 +108,7 @@ public final class TaskServer implements AutoCloseable {
 
   /**
    * Takes no further tasks, and returns when the running ones have ended and their results are
-   * durable. If no node confirms a result within a lease, it drops them with a warning. A
+   * durable. If no node confirms a result within a lease, it drops the rest with a warning. A
    * handler must not call it, because it would wait for itself.
    */
   @Override
