@@ -240,6 +240,35 @@ export function testCancellation(node: KitNode, jobs: Jobs): void {
     expect(await jobs.deadLetters()).toContain(`${CANCELLED.code} ${name}`);
   });
 
+  const cutOff = ["direct", "unawaited", "late", "parallel", "nested", "callback"];
+  if (jobs.language === "typescript") cutOff.push("logged", "signal", "returned");
+  test.each(cutOff)(
+    "a compensation that needs a result of cancelled work leaves a dead letter (%s)",
+    async (how) => {
+      const name = `token-${how}`;
+      expect(await jobs.cancelled(`token ${name} ${how}`)).toMatchObject(CANCELLED);
+      expect(await jobs.notes(name)).not.toContain("undone");
+      expect(await jobs.deadLetters()).toContain(`${CANCELLED.code} ${name}`);
+    },
+  );
+
+  const rethrows = ["helper", "prompt", "caught"];
+  if (jobs.language === "typescript") rethrows.push("reject", "tolerant");
+  test.each(rethrows)(
+    "a compensation that rethrows the cancellation leaves no dead letter (%s)",
+    async (how) => {
+      const name = `rethrow-${how}`;
+      expect(await jobs.cancelled(`rethrow ${name} ${how}`)).toMatchObject(CANCELLED);
+      expect(await jobs.deadLetters()).not.toContain(`${CANCELLED.code} ${name}`);
+    },
+  );
+
+  test("a compensation in a generator that fails leaves a dead letter", async () => {
+    const failure = { ...CANCELLED, message: expect.stringContaining("AGENT_NOT_FOUND") as string };
+    expect(await jobs.cancelled("generator generated")).toMatchObject(failure);
+    expect(await jobs.deadLetters()).toContain(`${CANCELLED.code} generated`);
+  });
+
   const verbs = ["shield", "saga", "release", "second"];
   if (jobs.language === "python") verbs.push("last", "nested", "standard");
   test.each(verbs)("%s: shielded code that is running finishes", async (verb) => {

@@ -121,6 +121,52 @@ export async function onMessage({ text, headers }, ctx) {
     void work();
     try { await ctx.sleep(1e9); } finally { await limit(() => note("undone")); }
   }
+  if (verb === "token") {
+    const token = fetch(url("hang"), argument === "signal" ? { signal: ctx.signal } : {}).then(() => "token");
+    const undo = async () => { await token; await note("undone"); };
+    const other = async () => { for (let i = 0; i < 3; i++) await null; };
+    const work = async () => {
+      try { await (argument === "unawaited" ? ctx.sleep(1e9) : token); } finally {
+        if (argument === "late") await note("first");
+        if (argument === "parallel") await Promise.all([undo(), other()]);
+        else if (argument === "logged") try { await undo(); } catch (error) { await note("logged"); throw error; }
+        else if (argument === "nested") try { await undo(); } finally { try { await note("closed"); await token; } catch {} }
+        else await undo();
+      }
+    };
+    if (argument === "returned") return work().catch(() => "partial");
+    await (argument === "callback" ? token.finally(undo) : work());
+  }
+  if (verb === "rethrow") {
+    const handlers = {
+      helper: async (error) => { await note("undone"); throw error; },
+      tolerant: async (error) => { try { await ctx.ask("default/absent/x", ""); } catch {} throw error; },
+      prompt: async (error) => { throw error; },
+      reject: (error) => Promise.reject(error),
+    };
+    const call = fetch(url("hang"));
+    try { await call; } catch (error) {
+      if (argument === "caught") for (const step of [call]) try { await step; } catch { continue; }
+      else await handlers[argument](error);
+      throw error;
+    }
+  }
+  if (verb === "fallback") try { JSON.parse("{"); } catch { await fetch(url("hang"), { signal: ctx.signal }); }
+  if (verb === "generator") {
+    async function* steps() { try { yield await fetch(url("hang")); } finally { await ctx.ask("default/absent/x", ""); } }
+    await Promise.all([steps().next(), ctx.sleep(1e9)]);
+  }
+  if (verb === "backoff") {
+    const step = async () => {
+      try { await new Promise((resolve) => (globalThis.wake = resolve)); await fetch(url("late")); } catch (error) {
+        if (argument === "fails") await ctx.ask("default/absent/x", "");
+        notes.push("undone");
+        throw error;
+      }
+    };
+    await Promise.all([step(), fetch(url("hang"))]);
+  }
+  if (verb === "wake") setTimeout(globalThis.wake, 1);
   if (verb === "wrap") {
     const work = () => call(url("hang"), 1);
     if (argument === "earlier") {
@@ -350,6 +396,55 @@ async def handle(message, ctx):
                 await note("undone")
                 raise ValueError("botched")
         async for _ in steps():
+            await fetch("hang")
+    if verb == "token":
+        token = asyncio.ensure_future(fetch("hang"))
+        async def undo():
+            await token
+            await note("undone")
+        async def work():
+            try:
+                await (ctx.sleep(1e6) if argument == "unawaited" else token)
+            except asyncio.CancelledError:
+                if argument == "callback":
+                    return
+                raise
+            finally:
+                if argument == "late":
+                    await note("first")
+                if argument == "nested":
+                    try:
+                        await undo()
+                    finally:
+                        await note("closed")
+                elif argument != "callback":
+                    await undo()
+        await (asyncio.gather(ctx.sleep(1e6), work()) if argument == "parallel" else work())
+        with ctx.shield():
+            await undo()
+    if verb == "rethrow":
+        async def rethrow(error):
+            if argument == "helper":
+                await note("undone")
+            raise error
+        call = asyncio.ensure_future(fetch("hang"))
+        try:
+            await call
+        except asyncio.CancelledError as error:
+            if argument == "caught":
+                with contextlib.suppress(asyncio.CancelledError):
+                    await call
+                with ctx.shield():
+                    raise
+            await rethrow(error)
+    if verb == "generator":
+        async def steps():
+            try:
+                yield
+            finally:
+                await ctx.ask("default/absent/x", "")
+        held = steps()
+        async for _ in held:
             await fetch("hang")
     if verb == "recancelled":
         async def child():

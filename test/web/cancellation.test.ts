@@ -75,11 +75,34 @@ test("the failure of a compensation that the handler has caught leaves no dead l
 test.for([
   ["a compensation that first waits until the steps have settled", "settled", 1, ["undone"]],
   ["a compensation that rethrows after another step was cancelled", "twice", 2, ["undone"]],
+  ["a fallback that its signal stops", "fallback", 1, []],
 ] as const)("%s leaves no dead letter", async ([, verb, calls, notes]) => {
   expect(await jobs.cancelled(`${verb} ${verb}`, "job", calls)).toMatchObject(CANCELLED);
   expect(await jobs.notes(verb)).toEqual(notes);
   expect(await jobs.deadLetters()).not.toContain(`${CANCELLED.code} ${verb}`);
 });
+
+test.each(["works", "fails"])(
+  "a compensation that begins after its handler has ended leaves a dead letter only if it fails (%s)",
+  async (how) => {
+    const [agent, name] = [`late-${how}`, `backoff-${how}`];
+    await jobs.deploy(agent);
+    expect(await jobs.cancelled(`backoff ${name} ${how}`, agent)).toMatchObject(CANCELLED);
+    await node.client.ask(`default/${agent}/${name}-lead`, "wake");
+    const letters = async () =>
+      (await node.client.deadLetters.listDeadLetters({ namespace: "default", agent })).deadLetters;
+    if (how === "fails") {
+      const reason = expect.stringMatching(`cancelled message ${name} [^]*AGENT_NOT_FOUND`);
+      await expect.poll(letters).toMatchObject([{ reason }]);
+    } else {
+      await expect.poll(() => jobs.notes(`${name}-lead`, agent)).toEqual(["undone"]);
+      const { waits } = await node.client.actors.getActor({
+        address: `default/${agent}/${name}-lead`,
+      });
+      expect([waits, await letters()]).toEqual([[], []]);
+    }
+  },
+);
 
 describe("in a program that imports async_hooks", () => {
   beforeAll(() => jobs.deploy("hooked", {}, WITH_ASYNC_HOOKS));
@@ -87,6 +110,9 @@ describe("in a program that imports async_hooks", () => {
   test.for([
     ["branch", 1, true],
     ["limited", 1, true],
+    ["generator", 1, true],
+    ["token", 1, true],
+    ["fallback", 1, false],
     ["settled", 1, false],
     ["twice", 2, false],
     ["handled", 1, false],

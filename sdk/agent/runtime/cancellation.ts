@@ -4,8 +4,15 @@
  * New waits are refused, because packages retry calls, and code such as `Promise.allSettled` goes on. **Shielded** code is exempt: the
  * code in `ctx.shield`, and the author's `catch` and `finally` blocks (src/compile/languages/cleanups.ts).
  */
-import { chain, chainHandler, type Handler, isInTurn, running, type Shield } from "./handlers.ts";
-import { log } from "./log.ts";
+import {
+  chain,
+  chainHandler,
+  failedLate,
+  type Handler,
+  isInTurn,
+  running,
+  type Shield,
+} from "./handlers.ts";
 
 const NativePromise = Promise;
 
@@ -27,13 +34,17 @@ export function runFor(owner: Handler | Shield | undefined): void {
 /** Like `runFor`, for code that gets a rejection. */
 export function rejectFor(owner: Handler | Shield | undefined, error: unknown): void {
   chain.owner = owner;
-  if (owner !== undefined) noteRejection(owner, error);
+  if (owner === undefined) return;
+  if ("shielded" in owner) owner.shielded.cancellation?.rejected(owner, error);
+  else owner.cancellation?.rejected(undefined, error);
 }
 
-export function noteRejection(owner: Handler | Shield, error: unknown): void {
-  const [handler, shield] = "shielded" in owner ? [owner.shielded, owner] : [owner, undefined];
-  // The errors of work that outlives its handler would pile up.
-  if (handler.outcome.kind === "pending") handler.cancellation?.rejected(shield, error);
+/** Wraps the operand of a `throw` or `Promise.reject` in the author's code, to tell a rethrow from a rejected `await`. Returns it. */
+export function thrown(error: unknown): unknown {
+  const { owner } = chain;
+  if (owner === undefined || !("shielded" in owner)) return error;
+  if (owner.shielded.cancellation !== undefined && owner.last !== "rejected") owner.last = "threw";
+  return error;
 }
 
 /** Begins shielded code, which may have caught an error. Returns undefined at the top level of the program. */
@@ -49,13 +60,13 @@ export function enterShield(caught?: unknown): Shield | undefined {
 
 /** Called when shielded code throws. Returns `error`. */
 export function failShield(shield: Shield | undefined, error: unknown): unknown {
+  if (shield?.shielded.cancellation === undefined) return error;
+  resumeWithError(shield);
+  const { shielded, outer } = shield;
   // Shielded code around it may handle the error.
-  if (shield === undefined || (shield.outer !== undefined && "shielded" in shield.outer))
-    return error;
-  const { cancellation, outcome } = shield.shielded;
-  if (outcome.kind === "pending") cancellation?.threw(shield, error);
-  else if (cancellation?.isFailure(error) === true)
-    log.error("a compensation failed after its handler had ended:", error);
+  if (outer !== undefined && "shielded" in outer) return error;
+  shield.shielded.cancellation.threw(shield, error);
+  if (shielded.outcome.kind !== "pending") failedLate(shielded);
   return error;
 }
 
@@ -71,15 +82,34 @@ export function leaveShield(shield: Shield | undefined, value?: unknown): unknow
   return value;
 }
 
-/** Called when shielded code resumes after a `yield`. `result` is absent if the `yield` threw. Returns the result. */
-export function resumeShield(shield: Shield | undefined, ...result: [unknown?]): unknown {
-  const [value] = result;
-  if (shield === undefined || chain.owner === shield) return value;
+/** Called when shielded code resumes after a `yield`. Returns `value`. */
+export function resumeShield(shield: Shield | undefined, value?: unknown): unknown {
+  if (shield === undefined) return value;
   // Each step of a generator may have another caller.
-  shield.outer = chain.owner;
-  if (result.length === 0) chain.owner = shield;
-  else runFor(shield);
+  if (chain.owner !== shield) shield.outer = chain.owner;
+  runFor(shield);
   return value;
+}
+
+/** Called where shielded code may get the error of a `yield`, which has then skipped `resumeShield`. The bundler turns each `await` into a `yield` if the program imports `async_hooks`. */
+function resumeWithError(shield: Shield | undefined): void {
+  if (shield === undefined || chain.owner === shield) return;
+  shield.outer = chain.owner;
+  chain.owner = shield;
+  shield.shielded.cancellation?.interrupted(shield);
+}
+
+/** Begins a `catch` or `finally` block inside shielded code. Returns whether it handles the error of a rejected wait. */
+export function enterInner(shield: Shield | undefined): boolean {
+  resumeWithError(shield);
+  if (shield?.last !== "rejected") return false;
+  shield.last = "continued";
+  return true;
+}
+
+/** Called when such a block passes an error on, with the result of `enterInner`. */
+export function passOn(shield: Shield | undefined, wasRejected: boolean): void {
+  if (wasRejected) shield!.last = "rejected";
 }
 
 type Steps = Record<string, ((...args: unknown[]) => unknown) | undefined>;
@@ -90,8 +120,8 @@ export function shieldSteps(shield: Shield | undefined, source: Source): Source 
   const stepOf = (steps: Steps, name: string): Steps[string] =>
     steps[name] &&
     ((...args) => {
-      if (name === "throw") resumeShield(shield);
-      else resumeShield(shield, undefined);
+      if (name === "throw") resumeWithError(shield);
+      else resumeShield(shield);
       return leaveShield(shield, steps[name]!(...args));
     });
   const wrapped: Source = {};

@@ -222,21 +222,34 @@ function concludeCancelled(): void {
   const mayGoOn = asks.size + timers.size + beforeTimers.size > 0;
   for (const [handler, outcome] of ending) {
     const isPending = handler.outcome.kind === "pending";
-    const { waits, failures } = handler.cancellation!;
+    const { waits } = handler.cancellation!;
     const isWaiting =
       waits.size > 0 && [...asks.values(), ...timers.values()].some((wait) => waits.has(wait));
     if (isPending && (isWaiting || (mayGoOn && handler.shields))) continue;
     ending.delete(handler);
     const errors = new Set(outcome.kind === "failed" ? [outcome.error] : []);
-    for (const error of failures) errors.add(error);
+    for (const error of handler.cancellation!.takeFailures()) errors.add(error);
     const [error] = errors;
-    if (isPending) {
-      conclude(handler, errors.size === 0 ? outcome : { kind: "failed", error });
-      // The dead letter has this error, and the log the others.
-      errors.delete(error);
-    }
+    if (isPending) conclude(handler, errors.size === 0 ? outcome : { kind: "failed", error });
+    else if (errors.size > 0 && handler.outcome === ENDED) leaveDeadLetter(handler, error);
+    // The dead letter has the first error, and the log the others.
+    if (handler.outcome !== FAILED) errors.delete(error);
     for (const other of errors) log.error("a compensation failed:", other);
   }
+}
+
+/** Called when shielded code of a cancelled handler throws after the handler's end. */
+export function failedLate(handler: Handler): void {
+  ending.set(handler, STOPPED);
+}
+
+/** The handler's message has had its answer, so a timer fails in its place. */
+function leaveDeadLetter({ message }: Handler, cause: unknown): void {
+  const text = `a compensation of the cancelled message ${message?.id} has failed after the end of its handler`;
+  const compensationFailed = (): never => {
+    throw new Error(text, { cause });
+  };
+  setTimer(0, false, compensationFailed, []);
 }
 
 /** Returns the outcome of a cancelled handler that has thrown. */

@@ -4,18 +4,21 @@
  *
  * `await` of the engine does not call `then`, so the node wraps its operands (src/compile/languages/awaits.ts).
  */
-import { isNative, leaveShield, noteRejection, rejectFor, runFor } from "./cancellation.ts";
-import { chain, type Shield } from "./handlers.ts";
+import { isNative, rejectFor, runFor } from "./cancellation.ts";
+import { chain } from "./handlers.ts";
 
 export { chain };
 export {
   endShield,
+  enterInner,
   enterShield,
   failShield,
   leaveShield,
+  passOn,
   resumeShield,
   shieldCallback,
   shieldSteps,
+  thrown,
 } from "./cancellation.ts";
 
 type Callback = (value: unknown) => unknown;
@@ -61,15 +64,4 @@ export function iterated(source: AsyncIterable<unknown> | Iterable<unknown>): ob
     return: () => awaited(iterator.return?.(undefined) ?? {}),
   };
   return { [Symbol.asyncIterator]: () => steps };
-}
-
-/**
- * Like `leaveShield`, for the operand of a `yield`. The bundler turns each `await` into one if the program imports `async_hooks`. The code
- * that drives such a generator is not shielded, so the rejection would count as an error that the cancellation has caused.
- * Side effect: the promise is marked as handled.
- */
-export function yielded(shield: Shield | undefined, value: unknown): unknown {
-  if (shield !== undefined && isNative(value))
-    attach.call(value, undefined, (error: unknown) => noteRejection(shield, error));
-  return leaveShield(shield, value);
 }

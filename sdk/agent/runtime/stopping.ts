@@ -2,10 +2,14 @@
  * Tracks a cancelled handler until it ends, and distinguishes compensation failures from errors caused by the cancellation.
  * Packages wrap the cancellation in their own errors, so an error is classified by the code that receives it first.
  */
-import type { Cancellation } from "./ask-error.ts";
+import { CANCELLED_CODE, type Cancellation } from "./ask-error.ts";
+import { wrapsCode } from "./interrupted.ts";
 
 const CUT_OFF =
-  "the compensation has awaited work that was cancelled. If that is a job of a limiter or a queue, call ctx.shield inside the job";
+  "the compensation has awaited work that was cancelled, so the rest of it did not run. Don't pass ctx.signal to a compensation, and call ctx.shield inside " +
+  "a job of a limiter or around the request for a cached token. If the error is expected there, catch it. Begin a fallback with ctx.signal.throwIfAborted()";
+/** Bound for the errors that are remembered, because a worker may outlive its handler for good. */
+const ERRORS_MAX = 1000;
 /** Bounds for the timeouts that count as pauses between the retries of a package. An endless loop must not keep the handler open. */
 const PAUSE_MS_MAX = 10_000;
 const PAUSES_PER_ASK = 5;
@@ -14,10 +18,13 @@ const PAUSES_TOTAL_MS_MAX = 50_000;
 
 /** The facts about one run of shielded code. */
 export interface ShieldedRun {
-  /** Value of `Stopping.stops` when the code started, or last resumed without an error. */
-  stops?: number;
-  /** Whether its last `await` was rejected because the cancellation has stopped other code. */
-  isCutOff?: boolean;
+  /**
+   * The last event since the cancellation. A `throw` of the author rejects the promises of the functions around it, so those
+   * rejections leave the state `threw`.
+   */
+  last?: "continued" | "threw" | "rejected";
+  /** Whether the code has started or resumed normally since the cancellation. */
+  hasContinued?: boolean;
 }
 
 export class Stopping {
@@ -26,6 +33,8 @@ export class Stopping {
   readonly waits: Set<object>;
   /** The errors that have left the outermost shielded code, and that no `catch` has caught. */
   readonly failures = new Set<unknown>();
+  /** True if shielded code has ended because it awaited cancelled work. Its caller sees only the cancellation, so no `catch` handles this. */
+  #isCutOff = false;
   /** Counts the asks that the cancellation has ended or refused. */
   stops = 0;
   /** True when shielded code has run, or its ask has failed. */
@@ -33,7 +42,7 @@ export class Stopping {
   /** The last rejection before the compensation began: `error`, or a package's wrapper of it. */
   #stoppedBy: unknown;
   /** The other errors that unshielded code has received. Shielded code that rethrows one has not failed. */
-  readonly #rejections: Set<unknown>;
+  readonly #rejections = new Set<unknown>();
   /** The errors that shielded code has received or thrown. They don't count as rejections when they reach other code. */
   readonly #ofShields = new Set<unknown>();
   #pausesLeft: number;
@@ -42,7 +51,6 @@ export class Stopping {
 
   constructor(error: Cancellation, asks: Iterable<object>) {
     this.error = this.#stoppedBy = error;
-    this.#rejections = new Set([error]);
     this.waits = new Set(asks);
     this.#pausesLeft = PAUSES_PER_ASK * Math.max(1, this.waits.size);
   }
@@ -60,32 +68,56 @@ export class Stopping {
 
   /** Called when shielded code starts, or resumes from an `await` or `yield` that has not thrown. */
   continued(run: ShieldedRun): void {
+    this.hasCompensated = run.hasContinued = true;
+    run.last = "continued";
+  }
+
+  /** Called when an `await` or `yield` of shielded code throws an error that the cancellation may have caused. */
+  interrupted(run: ShieldedRun): void {
     this.hasCompensated = true;
-    run.stops = this.stops;
-    run.isCutOff = false;
+    if (run.last !== "threw") run.last = "rejected";
   }
 
   /** Called when code receives a rejection. `run` is undefined if the code is not shielded. */
   rejected(run: ShieldedRun | undefined, error: unknown): void {
     if (run !== undefined) {
+      if (this.#isKnown(error)) this.interrupted(run);
       this.hasCompensated = true;
-      this.#ofShields.add(error);
-      run.isCutOff = this.#rejections.has(error) && this.stops > (run.stops ?? 0);
+      remember(this.#ofShields, error);
       return;
     }
-    if (!this.#ofShields.has(error)) this.#rejections.add(error);
+    if (!this.#ofShields.has(error)) remember(this.#rejections, error);
     if (!this.hasCompensated) this.#stoppedBy = error;
   }
 
   /** Called when the outermost shielded code throws. */
   threw(run: ShieldedRun, error: unknown): void {
-    this.#ofShields.add(error);
-    if (!this.#rejections.has(error)) this.failures.add(error);
-    else if (run.isCutOff === true) this.failures.add(new Error(CUT_OFF));
+    remember(this.#ofShields, error);
+    const isKnown = this.#isKnown(error);
+    if (isKnown && run.last !== "rejected") return;
+    if (!isKnown || !wrapsCode(error, CANCELLED_CODE)) this.failures.add(error);
+    // Otherwise the code was waiting at the cancellation, and the author's own use of `ctx.signal` has stopped it.
+    else if (run.hasContinued === true || this.stops > 0) this.#isCutOff = true;
+  }
+
+  #isKnown(error: unknown): boolean {
+    return error === this.error || this.#rejections.has(error);
+  }
+
+  /** Returns the failures that have not been reported yet, and forgets them. */
+  takeFailures(): unknown[] {
+    const failures = [...this.failures, ...(this.#isCutOff ? [new Error(CUT_OFF)] : [])];
+    this.failures.clear();
+    this.#isCutOff = false;
+    return failures;
   }
 
   /** Whether the error that the handler has thrown may come from its compensation. */
   isFailure(error: unknown): boolean {
     return this.hasCompensated && error !== this.error && error !== this.#stoppedBy;
   }
+}
+
+function remember(errors: Set<unknown>, error: unknown): void {
+  if (errors.add(error).size > ERRORS_MAX) errors.delete(errors.values().next().value);
 }

@@ -8,6 +8,7 @@ import { bodyOf, filesOf, isFunction } from "./variables/bundle-files.ts";
 
 const SHIELD = `${RUNTIME_VARIABLE}Shield`;
 const CAUGHT = `${RUNTIME_VARIABLE}Caught`;
+const REJECTED = `${RUNTIME_VARIABLE}Rejected`;
 /** Waiting may call too: some packages begin a request only when its promise is awaited. */
 const MAY_CALL = /^(Call|New|TaggedTemplate|Await|Yield)Expression$|^ForOfStatement$/;
 
@@ -17,6 +18,8 @@ export interface Cleanups {
   readonly clauses: ReadonlyMap<AnyNode, CatchClause>;
   /** The arguments of a promise's `catch` and `finally`, and the second one of its `then`. */
   readonly callbacks: readonly AnyNode[];
+  /** The operands of `throw` and `Promise.reject` that may be a caught error. */
+  readonly rethrown: readonly AnyNode[];
 }
 
 /** Leaves out the code of packages, whose `catch` blocks retry calls. Also leaves out blocks that call nothing, or are inside another one in the same function. */
@@ -26,6 +29,7 @@ export function cleanupsIn(program: Program | undefined, code: string): Cleanups
   const around = new Map<AnyNode, readonly AnyNode[]>();
   const clauses = new Map<AnyNode, CatchClause>();
   const callbacks: AnyNode[] = [];
+  const thrown: AnyNode[] = [];
   for (const statement of own.flatMap(({ statements }) => statements)) {
     ancestor(statement, {
       TryStatement: ({ handler, finalizer }, _, way) => {
@@ -33,7 +37,11 @@ export function cleanupsIn(program: Program | undefined, code: string): Cleanups
         for (const block of [handler?.body, finalizer]) if (block) around.set(block, inFunction);
         if (handler) clauses.set(handler.body, handler);
       },
+      ThrowStatement: ({ argument }) => void thrown.push(argument),
       CallExpression: (call) => {
+        const [reason] = call.arguments;
+        if (reason && code.slice(call.callee.start, call.callee.end) === "Promise.reject")
+          thrown.push(reason);
         const callback = cleanupCallbackOf(call);
         if (callback && callback.type !== "Literal" && callback.type !== "SpreadElement")
           callbacks.push(callback);
@@ -43,7 +51,8 @@ export function cleanupsIn(program: Program | undefined, code: string): Cleanups
   const isOutermost = (block: AnyNode): boolean =>
     !around.get(block)!.some((one) => around.has(one));
   const blocks = [...around.keys()].filter((block) => hasCall(block) && isOutermost(block));
-  return { blocks: blocks as BlockStatement[], clauses, callbacks };
+  const rethrown = thrown.filter(({ type }) => !/^(NewExpression|SpreadElement)$/.test(type));
+  return { blocks: blocks as BlockStatement[], clauses, callbacks, rethrown };
 }
 
 function cleanupCallbackOf({ callee, arguments: given }: CallExpression): AnyNode | undefined {
@@ -65,7 +74,7 @@ export function needsShields(code: string, { blocks, callbacks }: Cleanups): boo
 
 /** Called after `wrapAwaits`, whose wrappers must be inside these. */
 export function shieldCleanups(
-  { blocks, clauses, callbacks }: Cleanups,
+  { blocks, clauses, callbacks, rethrown }: Cleanups,
   insertions: Insertions,
 ): void {
   const add = (at: number, text: string): void => insertions.add(at, insertedText(text));
@@ -87,11 +96,20 @@ export function shieldCleanups(
     // The caller of a function that pauses is not shielded. The wrapper of `await` restores the shield afterwards.
     recursive(block, undefined, {
       Function: () => undefined,
-      // A `yield` that throws skips its wrapper. The bundler turns each `await` into one if the program imports `async_hooks`.
       TryStatement: (statement, state, visit) => {
-        for (const inner of [statement.handler?.body, statement.finalizer])
-          if (inner) add(inner.start + 1, `${RUNTIME_VARIABLE}.resumeShield(${SHIELD});`);
         base.TryStatement!(statement, state, visit);
+        const passOn = `${RUNTIME_VARIABLE}.passOn(${SHIELD}, ${REJECTED});`;
+        for (const [inner, exit] of [
+          [statement.handler?.body, `catch (error) { ${passOn} throw error; }`],
+          [statement.finalizer, `finally { ${passOn} }`],
+        ] as const) {
+          if (!inner) continue;
+          add(
+            inner.start + 1,
+            `const ${REJECTED} = ${RUNTIME_VARIABLE}.enterInner(${SHIELD}); try {`,
+          );
+          add(inner.end - 1, `} ${exit}`);
+        }
       },
       AwaitExpression: ({ start, end, argument }, state, visit) => {
         visit(argument, state);
@@ -109,7 +127,7 @@ export function shieldCleanups(
         if (argument) visit(argument, state);
         wrap(start, "resumeShield", end);
         if (delegate) wrap(insertions.code.indexOf("*", start) + 1, "shieldSteps", end);
-        else if (argument) wrap(start + "yield".length, "yielded", end);
+        else if (argument) wrap(start + "yield".length, "leaveShield", end);
         else {
           // No operand can be added: another wrapper may end at the keyword.
           add(start, `(${RUNTIME_VARIABLE}.leaveShield(${SHIELD}), `);
@@ -118,8 +136,10 @@ export function shieldCleanups(
       },
     });
   }
-  for (const { start, end } of callbacks) {
-    add(start, `${RUNTIME_VARIABLE}.shieldCallback((`);
-    add(end, "))");
+  for (const [name, operands] of Object.entries({ shieldCallback: callbacks, thrown: rethrown })) {
+    for (const { start, end } of operands) {
+      add(start, `${RUNTIME_VARIABLE}.${name}((`);
+      add(end, "))");
+    }
   }
 }

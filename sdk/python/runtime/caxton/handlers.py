@@ -21,12 +21,15 @@ from .errors import AskError, HandlerEnded, call_ended
 from .failure import how_failed, release_reserve
 from .http import Response
 from .loop import Loop, milliseconds
-from .shields import Shield, is_shielded, waits_in_cleanup
+from .shields import Shield, began_in_cleanup, is_shielded, waits_in_cleanup
 
 DONE, OPEN = 0, 1
 _ALL_HANDLERS = 0
 _CANCELLED_CODE = "MESSAGE_CANCELLED"
-_CUT_OFF = "the compensation was cancelled while it waited for a task, a queue or a lock. Make its calls directly"
+_CUT_OFF = (
+    "the compensation was cancelled while it waited for a task, a queue or a lock. Make its calls directly. "
+    "If CancelledError is expected there, catch it"
+)
 
 
 class Handler:
@@ -230,8 +233,8 @@ def begin(message, function) -> None:
             if hasattr(result, "__await__"):
                 result = await result
             if handler.stopping:
-                # A handler that returns has had the chance to handle the failures so far.
-                handler.stopping = [task for task in handler.stopping if not task.done()]
+                # A handler that returns has had the chance to handle the failures of its tasks. It can't see a cut-off.
+                handler.stopping = tuple(task for task in handler.stopping if not (task.done() and isinstance(task, asyncio.Task)))
             if type(result) is not Response:
                 return result
             from .web.sender import respond
@@ -257,7 +260,7 @@ def finish_generator(generator: AsyncGenerator[object, object]) -> None:
     def start() -> None:
         task, handler = loop.create_task(generator.aclose()), _running.get(None)
         if handler is not None and handler.is_cancelled and handler.task is not None:
-            handler.stopping = [*handler.stopping, task]
+            _wait_for(handler, task)
 
     loop.call_soon(start)
 
@@ -267,6 +270,7 @@ def answered(message, number: int, is_failure: bool) -> None:
     if number == codes.NOTICE_CORRELATION and _own.task is not None:
         _own.is_cancelled = True
         _to_stop[_own] = None
+        _own.task.add_done_callback(_check_cut_off, context=_own.task.get_context())
         _note_stopping(_own)
     asker, future = _asks.pop(number, (None, None))
     if future is None or future.done():
@@ -329,8 +333,31 @@ def is_stopping() -> bool:
 
 
 def _note_stopping(handler: Handler) -> None:
-    others = [task for task in _tasks_of(handler) if task is not handler.task and task not in handler.stopping]
-    handler.stopping = [*handler.stopping, *others]
+    known = {handler.task, *handler.stopping}
+    for task in _tasks_of(handler):
+        if task not in known:
+            _wait_for(handler, task)
+
+
+def _wait_for(handler: Handler, task: asyncio.Task) -> None:
+    handler.stopping += (task,)
+    task.add_done_callback(_check_cut_off, context=task.get_context())
+
+
+def _check_cut_off(task: asyncio.Task) -> None:
+    """Takes the CancelledError of a task, unless a task that awaits this one has. That also frees the generators in its frames."""
+    try:
+        if task.cancelled():
+            task.result()
+    except asyncio.CancelledError as error:
+        if began_in_cleanup(error) and not (handler := _running.get()).failed:
+            _cut_off(handler)
+
+
+def _cut_off(handler: Handler) -> None:
+    failure = loop.create_future()
+    failure.set_exception(RuntimeError(_CUT_OFF))
+    handler.stopping += (failure,)
 
 
 def _has_ended(handler: Handler) -> bool:
@@ -359,9 +386,7 @@ def _stop_cancelled() -> None:
         _note_stopping(handler)
         # A task that was cancelled before counts too, because the task that awaits it passes this cancellation on.
         if any(map(waits_in_cleanup, _tasks_of(handler))):
-            cut_off = loop.create_future()
-            cut_off.set_exception(RuntimeError(_CUT_OFF))
-            handler.stopping = [*handler.stopping, cut_off]
+            _cut_off(handler)
         # Oldest first, because a task passes its cancellation on to those that it awaits. A second one would cut their cleanup short.
         for task in _tasks_of(handler):
             if task.cancelling() == 0:

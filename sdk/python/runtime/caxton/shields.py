@@ -18,6 +18,7 @@ _CALLS = {opcode.opmap[name] for name in ("CALL", "CALL_KW", "CALL_FUNCTION_EX",
 # The instructions that begin the waits for `__aenter__` and `__aexit__`, and the bytes up to the end of such a wait.
 _AWAITS_OF_WITH = [bytes([opcode.opmap["GET_AWAITABLE"], which]) for which in (1, 2)]
 _AWAIT_BYTES = 14
+_LEFT_SHIELD = "_left_shield"
 
 # Not 0 in shielded code. `Shield` stores the id of its task, because the tasks that this one starts inherit the value.
 _shielded = ContextVar("shielded", default=0)
@@ -29,9 +30,13 @@ class Shield:
 
     def __enter__(self) -> None:
         self._token = _shielded.set(id(asyncio.current_task()))
+        self._handled = sys.exception()
 
-    def __exit__(self, *error: object) -> None:
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
         _shielded.reset(self._token)
+        if isinstance(error, asyncio.CancelledError) and error is not self._handled:
+            vars(error)[_LEFT_SHIELD] = True
+        self._handled = None
 
 
 def is_shielded() -> bool:
@@ -51,13 +56,26 @@ def waits_in_cleanup(task: asyncio.Task[Any]) -> bool:
     """Whether a task waits in an `except` or `finally` block of the author, or in a `ctx.shield` of its own."""
     coroutine: Any = task.get_coro()
     while (frame := getattr(coroutine, "cr_frame", None)) is not None:
-        code, at = frame.f_code, frame.f_lasti
-        # A TaskGroup waits for its tasks in `__aexit__`.
-        is_exit = _AWAITS_OF_WITH[1] in code.co_code[max(0, at - _AWAIT_BYTES) : at]
-        if code.co_filename in OWN and at in _cleanups_of(code) and not is_exit:
+        if _is_in_cleanup(frame.f_code, frame.f_lasti):
             return True
         coroutine = coroutine.cr_await
     return task.get_context().get(_shielded) == id(task)
+
+
+def began_in_cleanup(error: BaseException) -> bool:
+    """Whether a call or a wait of such code has raised the error. A rethrown error was in the same frame before."""
+    first = {}
+    entry = error.__traceback__
+    while entry is not None:
+        first[entry.tb_frame] = entry.tb_lasti
+        entry = entry.tb_next
+    return _LEFT_SHIELD in vars(error) or any(_is_in_cleanup(frame.f_code, at) for frame, at in first.items())
+
+
+def _is_in_cleanup(code: CodeType, at: int) -> bool:
+    # A TaskGroup waits for its tasks in `__aexit__`.
+    is_exit = _AWAITS_OF_WITH[1] in code.co_code[max(0, at - _AWAIT_BYTES) : at]
+    return code.co_filename in OWN and at in _cleanups_of(code) and not is_exit
 
 
 def _is_cleaning_up() -> bool:
