@@ -240,8 +240,9 @@ export function testCancellation(node: KitNode, jobs: Jobs): void {
     expect(await jobs.deadLetters()).toContain(`${CANCELLED.code} ${name}`);
   });
 
-  const cutOff = ["direct", "unawaited", "late", "parallel", "nested", "callback"];
-  if (jobs.language === "typescript") cutOff.push("logged", "signal", "returned");
+  const cutOff = ["direct", "unawaited", "late", "parallel", "nested", "callback", "exit"];
+  if (jobs.language === "typescript")
+    cutOff.push("logged", "signal", "returned", "thrown", "helper", "retried", "settled", "using");
   test.each(cutOff)(
     "a compensation that needs a result of cancelled work leaves a dead letter (%s)",
     async (how) => {
@@ -252,8 +253,9 @@ export function testCancellation(node: KitNode, jobs: Jobs): void {
     },
   );
 
-  const rethrows = ["helper", "prompt", "caught"];
-  if (jobs.language === "typescript") rethrows.push("reject", "tolerant");
+  const rethrows = ["helper", "prompt", "caught", "exit"];
+  if (jobs.language === "typescript")
+    rethrows.push("reject", "tolerant", "ignoring", "logging", "shielding");
   test.each(rethrows)(
     "a compensation that rethrows the cancellation leaves no dead letter (%s)",
     async (how) => {

@@ -129,22 +129,32 @@ export async function onMessage({ text, headers }, ctx) {
       try { await (argument === "unawaited" ? ctx.sleep(1e9) : token); } finally {
         if (argument === "late") await note("first");
         if (argument === "parallel") await Promise.all([undo(), other()]);
+        else if (argument === "thrown") { try { throw name; } catch {} await undo(); }
+        else if (argument === "retried") await (async () => { let last; for (const step of [undo, undo]) try { return await step(); } catch (error) { last = error; } throw last; })();
+        else if (argument === "settled") throw (await Promise.allSettled([undo()]))[0].reason;
+        else if (argument === "using") await (async () => { using _ = null; await undo(); })();
+        else if (argument === "helper") await (async () => { try { await undo(); } catch (error) { await note("logged"); throw error; } })();
         else if (argument === "logged") try { await undo(); } catch (error) { await note("logged"); throw error; }
         else if (argument === "nested") try { await undo(); } finally { try { await note("closed"); await token; } catch {} }
         else await undo();
       }
     };
     if (argument === "returned") return work().catch(() => "partial");
+    if (argument === "exit") { await using _ = { [Symbol.asyncDispose ?? Symbol.for("Symbol.asyncDispose")]: undo }; await token; }
     await (argument === "callback" ? token.finally(undo) : work());
   }
   if (verb === "rethrow") {
     const handlers = {
       helper: async (error) => { await note("undone"); throw error; },
       tolerant: async (error) => { try { await ctx.ask("default/absent/x", ""); } catch {} throw error; },
+      ignoring: async (error) => { try { await call; } catch {} throw error; },
+      logging: async (error) => { try { await call; } catch { await note("logged"); } throw error; },
+      shielding: (error) => ctx.shield(async () => { await note("undone"); throw error; }),
       prompt: async (error) => { throw error; },
       reject: (error) => Promise.reject(error),
     };
     const call = fetch(url("hang"));
+    if (argument === "exit") { await using _ = { [Symbol.asyncDispose ?? Symbol.for("Symbol.asyncDispose")]: () => note("undone") }; await call; }
     try { await call; } catch (error) {
       if (argument === "caught") for (const step of [call]) try { await step; } catch { continue; }
       else await handlers[argument](error);
@@ -152,6 +162,11 @@ export async function onMessage({ text, headers }, ctx) {
     }
   }
   if (verb === "fallback") try { JSON.parse("{"); } catch { await fetch(url("hang"), { signal: ctx.signal }); }
+  if (verb === "backup") try { JSON.parse("{"); } catch { await ctx.ask(at(name + "0"), "chain " + name + " 0", { signal: ctx.signal }); }
+  if (verb === "napping") {
+    const token = (async () => { await ctx.sleep(1e9); })();
+    try { JSON.parse("{"); } catch { void fetch(url("hang")); await token; }
+  }
   if (verb === "generator") {
     async function* steps() { try { yield await fetch(url("hang")); } finally { await ctx.ask("default/absent/x", ""); } }
     await Promise.all([steps().next(), ctx.sleep(1e9)]);
@@ -419,6 +434,14 @@ async def handle(message, ctx):
                         await note("closed")
                 elif argument != "callback":
                     await undo()
+        class Lease:
+            async def __aenter__(self):
+                pass
+            async def __aexit__(self, *error):
+                await undo()
+        if argument == "exit":
+            async with Lease():
+                await token
         await (asyncio.gather(ctx.sleep(1e6), work()) if argument == "parallel" else work())
         with ctx.shield():
             await undo()
@@ -428,6 +451,14 @@ async def handle(message, ctx):
                 await note("undone")
             raise error
         call = asyncio.ensure_future(fetch("hang"))
+        class Lease:
+            async def __aenter__(self):
+                pass
+            async def __aexit__(self, kind, error, traceback):
+                await rethrow(error)
+        if argument == "exit":
+            async with Lease():
+                await call
         try:
             await call
         except asyncio.CancelledError as error:

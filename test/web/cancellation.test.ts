@@ -76,10 +76,20 @@ test.for([
   ["a compensation that first waits until the steps have settled", "settled", 1, ["undone"]],
   ["a compensation that rethrows after another step was cancelled", "twice", 2, ["undone"]],
   ["a fallback that its signal stops", "fallback", 1, []],
+  ["an ask of a fallback that its signal stops", "backup", 1, []],
 ] as const)("%s leaves no dead letter", async ([, verb, calls, notes]) => {
   expect(await jobs.cancelled(`${verb} ${verb}`, "job", calls)).toMatchObject(CANCELLED);
   expect(await jobs.notes(verb)).toEqual(notes);
   expect(await jobs.deadLetters()).not.toContain(`${CANCELLED.code} ${verb}`);
+});
+
+test("a running compensation that awaits a cancelled sleep leaves a dead letter", async () => {
+  const result = jobs.start("napping napping");
+  const call = await server.called("hang/napping");
+  await jobs.cancel("napping");
+  call.end();
+  expect(await result).toMatchObject(CANCELLED);
+  expect(await jobs.deadLetters()).toContain(`${CANCELLED.code} napping`);
 });
 
 test.each(["works", "fails"])(

@@ -8,6 +8,7 @@ import {
   chain,
   chainHandler,
   failedLate,
+  forgetLate,
   type Handler,
   isInTurn,
   running,
@@ -21,8 +22,12 @@ export function isNative(value: unknown): value is Promise<unknown> {
   return value instanceof NativePromise && value.constructor === NativePromise;
 }
 
+function shieldOf(owner: Handler | Shield | undefined): Shield | undefined {
+  return owner !== undefined && "shielded" in owner ? owner : undefined;
+}
+
 export function isShielded(): boolean {
-  return chain.owner !== undefined && "shielded" in chain.owner;
+  return shieldOf(chain.owner) !== undefined;
 }
 
 /** Called when code starts or resumes for this owner. */
@@ -39,21 +44,41 @@ export function rejectFor(owner: Handler | Shield | undefined, error: unknown): 
   else owner.cancellation?.rejected(undefined, error);
 }
 
-/** Wraps the operand of a `throw` or `Promise.reject` in the author's code, to tell a rethrow from a rejected `await`. Returns it. */
-export function thrown(error: unknown): unknown {
-  const { owner } = chain;
-  if (owner === undefined || !("shielded" in owner)) return error;
-  if (owner.shielded.cancellation !== undefined && owner.last !== "rejected") owner.last = "threw";
+/** Wraps a parameter that the author's code throws or passes to `Promise.reject`, to tell a rethrow from a rejected `await`. Returns it. */
+export function rethrown(error: unknown): unknown {
+  passOn(shieldOf(chain.owner), false);
   return error;
+}
+
+/** Like `rethrown`, for other operands. */
+export function thrown(error: unknown): unknown {
+  const shield = shieldOf(chain.owner);
+  passOn(shield, shield?.wasRejected === true);
+  return error;
+}
+
+/** Called by a `catch` block that neither calls nor throws. */
+export function swallowed(): void {
+  enterInner(shieldOf(chain.owner));
 }
 
 /** Begins shielded code, which may have caught an error. Returns undefined at the top level of the program. */
 export function enterShield(caught?: unknown): Shield | undefined {
   if (!isInTurn()) return undefined;
   const shielded = chainHandler();
-  const shield = { shielded, outer: chain.owner };
+  const around = shieldOf(chain.owner);
+  const hasRejection = caught !== undefined && enterInner(around);
+  const isEarlier = shielded.cancellation === undefined;
+  const shield = {
+    shielded,
+    outer: chain.owner,
+    hasRejection,
+    isEarlier,
+    wasRejected: around?.wasRejected,
+  };
   shielded.shields = (shielded.shields ?? 0) + 1;
   shielded.cancellation?.failures.delete(caught);
+  forgetLate(caught);
   runFor(shield);
   return shield;
 }
@@ -62,11 +87,13 @@ export function enterShield(caught?: unknown): Shield | undefined {
 export function failShield(shield: Shield | undefined, error: unknown): unknown {
   if (shield?.shielded.cancellation === undefined) return error;
   resumeWithError(shield);
-  const { shielded, outer } = shield;
+  const outer = shieldOf(shield.outer);
   // Shielded code around it may handle the error.
-  if (outer !== undefined && "shielded" in outer) return error;
-  shield.shielded.cancellation.threw(shield, error);
-  if (shielded.outcome.kind !== "pending") failedLate(shielded);
+  if (outer !== undefined) passOn(outer, shield.hasRejection || shield.last === "rejected");
+  else {
+    shield.shielded.cancellation.threw(shield, error);
+    if (shield.shielded.outcome.kind !== "pending") failedLate(shield.shielded);
+  }
   return error;
 }
 
@@ -96,20 +123,27 @@ function resumeWithError(shield: Shield | undefined): void {
   if (shield === undefined || chain.owner === shield) return;
   shield.outer = chain.owner;
   chain.owner = shield;
-  shield.shielded.cancellation?.interrupted(shield);
+  shield.shielded.cancellation?.waitFailed(shield);
 }
 
 /** Begins a `catch` or `finally` block inside shielded code. Returns whether it handles the error of a rejected wait. */
 export function enterInner(shield: Shield | undefined): boolean {
   resumeWithError(shield);
-  if (shield?.last !== "rejected") return false;
+  if (shield?.last === undefined) return false;
+  const isRejected = shield.last === "rejected";
   shield.last = "continued";
-  return true;
+  return isRejected;
 }
 
-/** Called when such a block passes an error on, with the result of `enterInner`. */
-export function passOn(shield: Shield | undefined, wasRejected: boolean): void {
+/** Called when such a block ends with an error, or a `finally` block in any way. Gets the result of `enterInner`. */
+export function leaveInner(shield: Shield | undefined, wasRejected: boolean): void {
   if (wasRejected) shield!.last = "rejected";
+}
+
+/** Called when code that runs for the shield throws. */
+function passOn(shield: Shield | undefined, isRejection: boolean): void {
+  if (shield?.shielded.cancellation === undefined || shield.last === "rejected") return;
+  shield.last = isRejection ? "rejected" : "threw";
 }
 
 type Steps = Record<string, ((...args: unknown[]) => unknown) | undefined>;
@@ -169,7 +203,7 @@ export function shieldCallback(callback: unknown): unknown {
   };
 }
 
-/** Returns the error for a new wait of the handler if it is refused, and counts the refusal. */
+/** Returns the error for a wait of the handler if its cancellation refuses or ends that wait, and counts it. */
 export function refusalFor(
   { cancellation, outcome }: Handler,
   isInShield = isShielded(),

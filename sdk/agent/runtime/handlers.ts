@@ -77,6 +77,8 @@ export interface Shield extends ShieldedRun {
   readonly shielded: Handler;
   /** The owner of the code around it. */
   outer: Handler | Shield | undefined;
+  /** True if it has caught the error of a rejected wait of the shielded code around it. */
+  readonly hasRejection: boolean;
 }
 
 /** Error with which the pending asks and sleeps of a failed handler reject. */
@@ -241,6 +243,13 @@ function concludeCancelled(): void {
 /** Called when shielded code of a cancelled handler throws after the handler's end. */
 export function failedLate(handler: Handler): void {
   ending.set(handler, STOPPED);
+}
+
+/** Called when a `catch` gets an error. A queue that an ended handler has started passes the errors of jobs on to other handlers. */
+export function forgetLate(error: unknown): void {
+  if (ending.size === 0) return;
+  for (const { outcome, cancellation } of ending.keys())
+    if (outcome.kind === "ended") cancellation!.failures.delete(error);
 }
 
 /** The handler's message has had its answer, so a timer fails in its place. */

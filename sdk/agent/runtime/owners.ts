@@ -13,11 +13,13 @@ export {
   enterInner,
   enterShield,
   failShield,
+  leaveInner,
   leaveShield,
-  passOn,
   resumeShield,
+  rethrown,
   shieldCallback,
   shieldSteps,
+  swallowed,
   thrown,
 } from "./cancellation.ts";
 

@@ -23,8 +23,10 @@ export interface ShieldedRun {
    * rejections leave the state `threw`.
    */
   last?: "continued" | "threw" | "rejected";
-  /** Whether the code has started or resumed normally since the cancellation. */
-  hasContinued?: boolean;
+  /** Whether a wait of the code has ever failed so. The code may have stored that error, as a loop of retries does. */
+  wasRejected?: boolean | undefined;
+  /** Whether the code began before the cancellation. */
+  readonly isEarlier: boolean;
 }
 
 export class Stopping {
@@ -35,7 +37,7 @@ export class Stopping {
   readonly failures = new Set<unknown>();
   /** True if shielded code has ended because it awaited cancelled work. Its caller sees only the cancellation, so no `catch` handles this. */
   #isCutOff = false;
-  /** Counts the asks that the cancellation has ended or refused. */
+  /** Counts the waits that the cancellation has ended or refused. */
   stops = 0;
   /** True when shielded code has run, or its ask has failed. */
   hasCompensated = false;
@@ -68,20 +70,22 @@ export class Stopping {
 
   /** Called when shielded code starts, or resumes from an `await` or `yield` that has not thrown. */
   continued(run: ShieldedRun): void {
-    this.hasCompensated = run.hasContinued = true;
+    this.hasCompensated = true;
     run.last = "continued";
   }
 
   /** Called when an `await` or `yield` of shielded code throws an error that the cancellation may have caused. */
-  interrupted(run: ShieldedRun): void {
+  waitFailed(run: ShieldedRun): void {
     this.hasCompensated = true;
-    if (run.last !== "threw") run.last = "rejected";
+    if (run.last === "threw") return;
+    run.last = "rejected";
+    run.wasRejected = true;
   }
 
   /** Called when code receives a rejection. `run` is undefined if the code is not shielded. */
   rejected(run: ShieldedRun | undefined, error: unknown): void {
     if (run !== undefined) {
-      if (this.#isKnown(error)) this.interrupted(run);
+      if (this.#isKnown(error)) this.waitFailed(run);
       this.hasCompensated = true;
       remember(this.#ofShields, error);
       return;
@@ -96,8 +100,12 @@ export class Stopping {
     const isKnown = this.#isKnown(error);
     if (isKnown && run.last !== "rejected") return;
     if (!isKnown || !wrapsCode(error, CANCELLED_CODE)) this.failures.add(error);
-    // Otherwise the code was waiting at the cancellation, and the author's own use of `ctx.signal` has stopped it.
-    else if (run.hasContinued === true || this.stops > 0) this.#isCutOff = true;
+    else if (!this.#isStoppedBySignal(run)) this.#isCutOff = true;
+  }
+
+  /** If the cancellation has stopped no other code, only the author's own use of `ctx.signal` can have stopped this one. */
+  #isStoppedBySignal({ isEarlier }: ShieldedRun): boolean {
+    return isEarlier && this.stops === 0;
   }
 
   #isKnown(error: unknown): boolean {

@@ -5,7 +5,7 @@
  * 2. A released wait gets a timer again when something listens to it. The rest of its delay then comes from the wall clock.
  * 3. Timers are set at the end of the turn, so a wait that is released in the same turn never has one.
  */
-import { isShielded, onCancel } from "./cancellation.ts";
+import { isShielded, onCancel, refusalFor } from "./cancellation.ts";
 import { atEnd, beforeTimers, clearTimer, type Handler, waitTimer } from "./handlers.ts";
 import { host } from "./host.ts";
 
@@ -99,7 +99,7 @@ class Sleep extends NativePromise<undefined> {
         reject(signal!.reason as Error);
         wait.end();
       };
-      const cancel = (error: Error): void => wait.end(error);
+      const cancel = (): void => wait.end(refusalFor(handler, false));
       wait = new Wait(handler, delayMs, true, (error) => {
         signal?.removeEventListener("abort", abort);
         handler.onCancel?.delete(cancel);

@@ -1,6 +1,6 @@
 /** Shields the author's `catch` and `finally` code, so that a cancellation lets it compensate. See sdk/agent/runtime/cancellation.ts. */
 import type { AnyNode, BlockStatement, CallExpression, CatchClause, Program } from "acorn";
-import { ancestor, base, findNodeAt, recursive } from "acorn-walk";
+import { ancestor, base, findNodeAt, recursive, simple } from "acorn-walk";
 import { RUNTIME_VARIABLE } from "../../base/bundling/bundling.ts";
 import { insertedText } from "../../base/bundling/inserted-texts.ts";
 import type { Insertions } from "./insertions.ts";
@@ -18,8 +18,12 @@ export interface Cleanups {
   readonly clauses: ReadonlyMap<AnyNode, CatchClause>;
   /** The arguments of a promise's `catch` and `finally`, and the second one of its `then`. */
   readonly callbacks: readonly AnyNode[];
-  /** The operands of `throw` and `Promise.reject` that may be a caught error. */
+  /** The operands of `throw` and `Promise.reject` that are a parameter, such as that of a `catch`. */
   readonly rethrown: readonly AnyNode[];
+  /** Their other operands, unless they are new errors. */
+  readonly thrown: readonly AnyNode[];
+  /** The other `catch` blocks that neither call nor throw. */
+  readonly swallowing: readonly AnyNode[];
 }
 
 /** Leaves out the code of packages, whose `catch` blocks retry calls. Also leaves out blocks that call nothing, or are inside another one in the same function. */
@@ -30,6 +34,11 @@ export function cleanupsIn(program: Program | undefined, code: string): Cleanups
   const clauses = new Map<AnyNode, CatchClause>();
   const callbacks: AnyNode[] = [];
   const thrown: AnyNode[] = [];
+  const rethrown: AnyNode[] = [];
+  const noteThrow = (operand: AnyNode, way: readonly AnyNode[]): void => {
+    if (!/^(NewExpression|SpreadElement)$/.test(operand.type))
+      (isParameter(operand, way) ? rethrown : thrown).push(operand);
+  };
   for (const statement of own.flatMap(({ statements }) => statements)) {
     ancestor(statement, {
       TryStatement: ({ handler, finalizer }, _, way) => {
@@ -37,22 +46,31 @@ export function cleanupsIn(program: Program | undefined, code: string): Cleanups
         for (const block of [handler?.body, finalizer]) if (block) around.set(block, inFunction);
         if (handler) clauses.set(handler.body, handler);
       },
-      ThrowStatement: ({ argument }) => void thrown.push(argument),
-      CallExpression: (call) => {
+      ThrowStatement: ({ argument }, _, way) => noteThrow(argument, way),
+      CallExpression: (call, _, way) => {
         const [reason] = call.arguments;
         if (reason && code.slice(call.callee.start, call.callee.end) === "Promise.reject")
-          thrown.push(reason);
+          noteThrow(reason, way);
         const callback = cleanupCallbackOf(call);
         if (callback && callback.type !== "Literal" && callback.type !== "SpreadElement")
           callbacks.push(callback);
       },
     });
   }
+  // The bundler's helper for `using` rethrows the error of the block.
+  for (const statement of body?.body ?? [])
+    if (code.startsWith("var __callDispose =", statement.start))
+      simple(statement, { ThrowStatement: ({ argument }) => void thrown.push(argument) });
   const isOutermost = (block: AnyNode): boolean =>
     !around.get(block)!.some((one) => around.has(one));
   const blocks = [...around.keys()].filter((block) => hasCall(block) && isOutermost(block));
-  const rethrown = thrown.filter(({ type }) => !/^(NewExpression|SpreadElement)$/.test(type));
-  return { blocks: blocks as BlockStatement[], clauses, callbacks, rethrown };
+  const swallowing = [...clauses.keys()].filter(
+    (block) =>
+      isOutermost(block) &&
+      !hasCall(block) &&
+      !findNodeAt(block, undefined, undefined, "ThrowStatement"),
+  );
+  return { blocks: blocks as BlockStatement[], clauses, callbacks, rethrown, thrown, swallowing };
 }
 
 function cleanupCallbackOf({ callee, arguments: given }: CallExpression): AnyNode | undefined {
@@ -60,6 +78,14 @@ function cleanupCallbackOf({ callee, arguments: given }: CallExpression): AnyNod
   const { name } = callee.property;
   if (name === "then") return given[1];
   return name === "catch" || name === "finally" ? given[0] : undefined;
+}
+
+function isParameter(operand: AnyNode, way: readonly AnyNode[]): boolean {
+  const isSame = (one?: AnyNode | null): boolean =>
+    one?.type === "Identifier" && operand.type === "Identifier" && one.name === operand.name;
+  return way.some((one) =>
+    one.type === "CatchClause" ? isSame(one.param) : "params" in one && one.params.some(isSame),
+  );
 }
 
 function hasCall(node: AnyNode): boolean {
@@ -74,7 +100,7 @@ export function needsShields(code: string, { blocks, callbacks }: Cleanups): boo
 
 /** Called after `wrapAwaits`, whose wrappers must be inside these. */
 export function shieldCleanups(
-  { blocks, clauses, callbacks, rethrown }: Cleanups,
+  { blocks, clauses, callbacks, rethrown, thrown, swallowing }: Cleanups,
   insertions: Insertions,
 ): void {
   const add = (at: number, text: string): void => insertions.add(at, insertedText(text));
@@ -98,10 +124,10 @@ export function shieldCleanups(
       Function: () => undefined,
       TryStatement: (statement, state, visit) => {
         base.TryStatement!(statement, state, visit);
-        const passOn = `${RUNTIME_VARIABLE}.passOn(${SHIELD}, ${REJECTED});`;
+        const leave = `${RUNTIME_VARIABLE}.leaveInner(${SHIELD}, ${REJECTED});`;
         for (const [inner, exit] of [
-          [statement.handler?.body, `catch (error) { ${passOn} throw error; }`],
-          [statement.finalizer, `finally { ${passOn} }`],
+          [statement.handler?.body, `catch (error) { ${leave} throw error; }`],
+          [statement.finalizer, `finally { ${leave} }`],
         ] as const) {
           if (!inner) continue;
           add(
@@ -136,7 +162,8 @@ export function shieldCleanups(
       },
     });
   }
-  for (const [name, operands] of Object.entries({ shieldCallback: callbacks, thrown: rethrown })) {
+  for (const { start } of swallowing) add(start + 1, `${RUNTIME_VARIABLE}.swallowed();`);
+  for (const [name, operands] of Object.entries({ shieldCallback: callbacks, rethrown, thrown })) {
     for (const { start, end } of operands) {
       add(start, `${RUNTIME_VARIABLE}.${name}((`);
       add(end, "))");

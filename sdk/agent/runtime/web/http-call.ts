@@ -257,7 +257,7 @@ export class LongBody {
     this.#call = call;
     this.#part = body.slice();
     this.#rest = own[REST_HEADER];
-    if (!call.isShielded) onCancel(call.handler, this.#fail);
+    if (!call.isShielded) onCancel(call.handler, this.#cancel);
     if (call.signal === null) return;
     call.signal.addEventListener("abort", this.#abort);
     // Otherwise a body that nobody reads would keep the timer of the signal. Later reads check the signal themselves.
@@ -346,9 +346,11 @@ export class LongBody {
     this.#end();
   };
 
+  readonly #cancel = (): void => this.#fail(refusalFor(this.#call.handler, false)!);
+
   #close(): void {
     this.#unlisten();
-    this.#call.handler.onCancel?.delete(this.#fail);
+    this.#call.handler.onCancel?.delete(this.#cancel);
   }
 
   readonly #unlisten = (): void => {

@@ -63,19 +63,24 @@ def waits_in_cleanup(task: asyncio.Task[Any]) -> bool:
 
 
 def began_in_cleanup(error: BaseException) -> bool:
-    """Whether a call or a wait of such code has raised the error. A rethrown error was in the same frame before."""
-    first = {}
+    """Whether a call or a wait of such code has raised the error."""
+    path: dict[FrameType, int] = {}
     entry = error.__traceback__
     while entry is not None:
-        first[entry.tb_frame] = entry.tb_lasti
+        # The frames between two entries of one frame have only rethrown the error.
+        while entry.tb_frame in path:
+            path.popitem()
+        path[entry.tb_frame] = entry.tb_lasti
         entry = entry.tb_next
-    return _LEFT_SHIELD in vars(error) or any(_is_in_cleanup(frame.f_code, at) for frame, at in first.items())
+    return _LEFT_SHIELD in vars(error) or any(_is_in_cleanup(frame.f_code, at) for frame, at in path.items())
 
 
 def _is_in_cleanup(code: CodeType, at: int) -> bool:
     # A TaskGroup waits for its tasks in `__aexit__`.
     is_exit = _AWAITS_OF_WITH[1] in code.co_code[max(0, at - _AWAIT_BYTES) : at]
-    return code.co_filename in OWN and at in _cleanups_of(code) and not is_exit
+    if code.co_filename not in OWN or is_exit:
+        return False
+    return at in _cleanups_of(code) or (code.co_name == "__aexit__" and code.co_code[at] in _CALLS)
 
 
 def _is_cleaning_up() -> bool:
