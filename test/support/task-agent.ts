@@ -6,6 +6,7 @@ import {
   type ServeOptions,
   type Task,
   type TaskHandler,
+  TaskInterruption,
   TaskRejection,
 } from "../../sdk/client-ts/index.ts";
 import { manifestOf } from "../web/kit-node.ts";
@@ -212,6 +213,18 @@ export function testTasks(node: { readonly client: CaxtonClient }, agent: TaskAg
     expect(attempts).toHaveLength(3);
   });
 
+  test("a later failure or rejection does not hide an attempt that was cut off", async () => {
+    agent.serve("doubted", ({ attempt, text }) => {
+      if (attempt === 1) throw new TaskInterruption("connection lost");
+      throw text === "reject" ? new TaskRejection("file exists") : new Error("file exists");
+    });
+    const order = { queue: "doubted", inputs: ["fail", "reject"], attemptsMax: 2, retryDelayMs: 0 };
+    const error = expect.stringMatching(/earlier attempt.*file exists/);
+    expect(await agent.runAll(order)).toMatchObject(
+      Array(2).fill({ code: "OUTCOME_UNKNOWN", error }),
+    );
+  });
+
   test("a task that nobody serves ends at its deadline, and leaves its queue", async () => {
     const outcome = await agent.run({ queue: "unserved", timeoutMs: 50 });
     expect(outcome).toMatchObject({
@@ -294,6 +307,7 @@ export function testTasks(node: { readonly client: CaxtonClient }, agent: TaskAg
     ["no attempt", { queue: "invalid", attemptsMax: 0 }, "attempts"],
     ["a negative delay", { queue: "invalid", retryDelayMs: -1 }, "delay"],
     ["an empty key", { queue: "invalid", idempotencyKey: "" }, "key"],
+    ["an object as its key", { queue: "invalid", idempotencyKey: { order: 7 } }, "key"],
   ] as const)("a task with %s is refused", async ([, order, text]) => {
     const [outcome] = (await node.client.ask(agent.address("invalid"), order)).json<Outcome[]>();
     expect(outcome).toMatchObject({

@@ -13,6 +13,11 @@ import { ask, endAsk, type Handler, SHIELDED } from "./handlers.ts";
 
 const RULES = Object.keys(TASK_HEADERS) as (keyof typeof TASK_HEADERS)[];
 
+/** Other values share their text with unrelated work: `null`, objects, and rounded numbers. The node refuses an empty key. */
+function isKey(value: unknown): boolean {
+  return typeof value === "string" || typeof value === "bigint" || Number.isSafeInteger(value);
+}
+
 /** Returns undefined for most tasks, because even empty options are costly to encode in the interpreter. */
 function messageOptionsOf(
   options: TaskOptions,
@@ -21,7 +26,9 @@ function messageOptionsOf(
   let headers = given;
   for (let i = 0; i < RULES.length; i++) {
     const value = options[RULES[i]!];
-    if (value !== undefined) headers = { ...headers, [TASK_HEADERS[RULES[i]!]]: String(value) };
+    if (value === undefined) continue;
+    const text = RULES[i] === "idempotencyKey" && !isKey(value) ? "" : String(value);
+    headers = { ...headers, [TASK_HEADERS[RULES[i]!]]: text };
   }
   const { contentType } = options;
   return (headers ?? contentType) === undefined ? undefined : { contentType, headers };

@@ -20,7 +20,9 @@ def headers_of(
         "caxton-retry-delay-ms": _number_text(retry_delay, 1000),
     }
     if idempotency_key is not None:
-        headers["caxton-idempotency-key"] = str(idempotency_key)
+        # The default text of an object has its address, which is the same in other actors.
+        has_text = isinstance(idempotency_key, int) or type(idempotency_key).__str__ is not object.__str__
+        headers["caxton-idempotency-key"] = str(idempotency_key) if has_text else ""
     return headers
 
 

@@ -164,10 +164,8 @@ export class TaskAttempts {
     const isInDoubt = isCutOff || task.failures?.isInDoubt === true;
     queued.isEnding = true;
     if (count >= rules.attemptsMax) {
-      const code = isInDoubt ? "OUTCOME_UNKNOWN" : "TASK_FAILED";
-      const earlier =
-        isInDoubt && !isCutOff ? "may have taken effect in an earlier attempt, and " : "";
-      this.#tasks.fail(queued, code, `${earlier}has no attempt left: attempt ${count} ${why}`);
+      const code = isCutOff ? "OUTCOME_UNKNOWN" : "TASK_FAILED";
+      this.#tasks.fail(queued, code, `has no attempt left: attempt ${count} ${why}`);
       return;
     }
     const lastError = shortReason(why);

@@ -39,7 +39,11 @@ const CLAIM_BYTES = 1024 * 1024;
 /** Space for the number of an ask in an entry. */
 const ASK_BYTES = 20;
 /** Codes that tell the agent that no attempt has succeeded or was cut off. */
-const CERTAIN_FAILURES: ReadonlySet<ErrorCode> = new Set(["ASK_TIMEOUT", "TASK_FAILED"]);
+const CERTAIN_FAILURES: ReadonlySet<ErrorCode> = new Set([
+  "ASK_TIMEOUT",
+  "TASK_FAILED",
+  "TASK_REJECTED",
+]);
 const NOT_LOGGED = "the task may have run: its agent became ephemeral, and the node was restarted";
 
 export class TaskQueues {
@@ -244,17 +248,22 @@ export class TaskQueues {
   /** Answers a task's ask with a failure. `reason` continues a sentence about the task. */
   fail({ ask, task }: QueuedTask, code: ErrorCode, reason: string): void {
     if (!this.#isOpen(ask)) return;
-    const restore = this.#host.ports.afterRestore();
-    const isInDoubt =
-      CERTAIN_FAILURES.has(code) && restore !== undefined && isOldCall(restore, task.envelope);
-    const doubt = isInDoubt ? "may have run before the server was restored, and " : "";
+    const doubt = CERTAIN_FAILURES.has(code) ? this.#doubtAbout(task) : "";
     const text = `the task in the queue ${queueNameOf(task.envelope)} ${doubt}${reason}`;
     this.#host.mail.failures.failAsk(
       ask.actor,
       ask.number,
-      isInDoubt ? "OUTCOME_UNKNOWN" : code,
+      doubt === "" ? code : "OUTCOME_UNKNOWN",
       text,
     );
+  }
+
+  /** Returns why a task may have taken effect although its last attempt has not, or "". */
+  #doubtAbout({ envelope, failures }: QueuedTask["task"]): string {
+    if (failures?.isInDoubt === true) return "may have taken effect in an earlier attempt, and ";
+    const restore = this.#host.ports.afterRestore();
+    const isOld = restore !== undefined && isOldCall(restore, envelope);
+    return isOld ? "may have run before the server was restored, and " : "";
   }
 
   /** Called when the deadline of an ask has passed. Returns false if the ask is no queued task. */
@@ -267,10 +276,7 @@ export class TaskQueues {
       this.fail(queued, "OUTCOME_UNKNOWN", "was still running at its deadline");
     else if (failures === undefined)
       this.fail(queued, "ASK_TIMEOUT", "was not started before its deadline");
-    else {
-      const code = failures.isInDoubt ? "OUTCOME_UNKNOWN" : "ASK_TIMEOUT";
-      this.fail(queued, code, `has not succeeded before its deadline${last}`);
-    }
+    else this.fail(queued, "ASK_TIMEOUT", `has not succeeded before its deadline${last}`);
     return true;
   }
 
