@@ -25,7 +25,7 @@ const TO = "namespace/agent/key; without a key: default";
 const STREAMED_CONTENT_LENGTH_MAX = 120;
 
 const CANCEL_OUTCOMES: Readonly<Partial<Record<CancelOutcome, string>>> = {
-  CANCEL_OUTCOME_REMOVED: "is cancelled, and has had no effect",
+  CANCEL_OUTCOME_REMOVED: "is cancelled before its handler has begun",
   CANCEL_OUTCOME_STOPPING: "is cancelled, and its handler is stopping",
   CANCEL_OUTCOME_FINISHED: "has already ended",
 };

@@ -108,6 +108,8 @@ export const SINCE = {
   tasks: 12,
   /** The idempotency key of an HTTP call has the time of its turn. */
   timedCallKeys: 12,
+  /** A retried dead letter that is cancelled while it waits becomes a dead letter again. */
+  cancelledRetries: 12,
 } as const;
 
 export type ClusterFeature = keyof typeof SINCE;

@@ -145,7 +145,7 @@ describe("with an agent", () => {
       .toMatch(/^handler: +runs from me$/m);
     expect(await json("actor", "inspect", to)).toHaveProperty("waits.0.messageId", "runs");
     expect(await cancel("waits", "--client", "me")).toBe(
-      "waits is cancelled, and has had no effect\n",
+      "waits is cancelled before its handler has begun\n",
     );
     expect(await cancel("waits", "--client", "me")).toBe("waits has already ended\n");
     expect(await cancel("runs")).toContain("add --sender");

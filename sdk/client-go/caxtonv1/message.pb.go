@@ -26,7 +26,7 @@ type CancelOutcome int32
 
 const (
 	CancelOutcome_CANCEL_OUTCOME_UNSPECIFIED CancelOutcome = 0
-	// The message was waiting. It is removed, and has had no effect.
+	// The message was waiting. It is removed, and has had no effect. The retry of a dead letter becomes a dead letter again.
 	CancelOutcome_CANCEL_OUTCOME_REMOVED CancelOutcome = 1
 	// The message has an open handler, which is told to stop.
 	CancelOutcome_CANCEL_OUTCOME_STOPPING CancelOutcome = 2

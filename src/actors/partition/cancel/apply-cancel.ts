@@ -11,6 +11,8 @@ export interface CancelControl {
   readonly actor: string;
   /** `seq` of the message, which is in the actor's mailbox or has an open handler. */
   readonly message?: number | undefined;
+  /** True if that message waits as the retry of a dead letter. Its earlier run may have had effects, so it gets a letter again. */
+  readonly keepsLetter?: true | undefined;
   /** `seq` of the cancellation request that the entry consumes. */
   readonly request?: number | undefined;
   /** `ClientMessage.key` of a message that has not arrived, and is to be refused. */
@@ -18,10 +20,12 @@ export interface CancelControl {
 }
 
 const FAILURE = { kind: "failure", ...CANCELLED } as const;
+const RETRY_CANCELLED =
+  "the retry of its dead letter was cancelled. The first run may have had effects: see the history of the actor";
 
 export function applyCancel(
   state: PartitionState,
-  { actor: address, message, request, key }: CancelControl,
+  { actor: address, message, keepsLetter, request, key }: CancelControl,
   follow: ControlFollowUp,
 ): void {
   if (request !== undefined) state.consume(undefined, request);
@@ -33,7 +37,7 @@ export function applyCancel(
   const actor = state.actorByAddress(address);
   if (actor === undefined || message === undefined) return;
   const handler = actor.handlers.get(message);
-  if (handler === undefined) removeWaiting(state, actor, message, follow);
+  if (handler === undefined) removeWaiting(state, actor, message, follow, keepsLetter);
   else {
     handler.isCancelled = true;
     follow.cancelled.push({ actor, handler: message });
@@ -45,11 +49,14 @@ function removeWaiting(
   actor: Actor,
   seq: number,
   follow: ControlFollowUp,
+  keepsLetter = false,
 ): void {
   const message = state.withdraw(actor, seq);
   const root = rootOf(message);
   if (message.attempts > 0 && actor.phase.kind === "backoff") actor.phase = IDLE;
-  state.completeClient(root, FAILURE);
+  if (keepsLetter)
+    state.deadLetter(message, message.attempts, follow.atMs, FAILURE.code, RETRY_CANCELLED);
+  else state.completeClient(root, FAILURE);
   follow.failures.push({ sender: actor.address, root, ...CANCELLED });
   follow.wake.push(actor);
 }

@@ -5,6 +5,7 @@
  * 1. A message is looked up right before the entry is written, and never while a batch runs. So no turn of it is still unwritten.
  * 2. A request takes the same way as its ask, and so never overtakes it.
  */
+import { supports } from "../../../base/cluster-version.ts";
 import { Queue } from "../../../base/collections/queue.ts";
 import type { CancelInput, CancelOutcome } from "../../contract/messages.ts";
 import { agentOf, hashAddressText, plainAddress } from "../../message/address.ts";
@@ -22,7 +23,7 @@ import type { OwedRequest } from "../state/ask-cancellation.ts";
 import type { ClientEntry } from "../state/client-ids.ts";
 import { clientMessageOf } from "../state/client-message.ts";
 import type { MailPage } from "../state/message-queue.ts";
-import type { PendingMessage } from "../state/pending-message.ts";
+import { FLAG_RETRIED, type PendingMessage } from "../state/pending-message.ts";
 import { carryOut, CONTROL_OVERHEAD_BYTES } from "../write-control.ts";
 import { type CancelControl, isCancelledAhead } from "./apply-cancel.ts";
 import { byId, byRequest, type Matcher, type Target, targetsIn } from "./cancel-targets.ts";
@@ -132,7 +133,10 @@ export class Cancellations {
     if (targets.length > 0) {
       // Waiting messages come first, so that none of them begins when the handler has ended.
       const target = targets.findLast(isUncancelled);
-      if (target !== undefined) this.#write({ actor, message: target.seq });
+      const isRetry = ((target?.message?.flags ?? 0) & FLAG_RETRIED) !== 0;
+      const keepsLetter =
+        (isRetry && supports(host.state.clusterVersion, "cancelledRetries")) || undefined;
+      if (target !== undefined) this.#write({ actor, message: target.seq, keepsLetter });
       return targets.some(({ handler }) => handler) ? "stopping" : "removed";
     }
     const share = host.state.agents.get(agentOf(actor));

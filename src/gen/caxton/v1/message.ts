@@ -27,7 +27,7 @@ import { HttpMessage } from "./http_message.ts";
 
 export const CancelOutcome = {
   UNSPECIFIED: "CANCEL_OUTCOME_UNSPECIFIED",
-  /** REMOVED - The message was waiting. It is removed, and has had no effect. */
+  /** REMOVED - The message was waiting. It is removed, and has had no effect. The retry of a dead letter becomes a dead letter again. */
   REMOVED: "CANCEL_OUTCOME_REMOVED",
   /** STOPPING - The message has an open handler, which is told to stop. */
   STOPPING: "CANCEL_OUTCOME_STOPPING",
