@@ -35,6 +35,20 @@ test("a cleanup that is cut off leaves a dead letter also if its author had canc
   expect(await jobs.deadLetters()).toContain(`${CANCELLED.code} recancelled`);
 });
 
+test.each(["own", "given"])(
+  "the worker of an earlier message outlasts the cancellation of its job (%s context)",
+  async (how) => {
+    const address = `default/job/worker-${how}`;
+    await node.client.ask(address, `worker ${how} ${how}`);
+    for (const [i, id] of ["first", "second"].entries()) {
+      await node.client.send(address, `enqueue ${how}`, { id });
+      await jobs.server.called(`hang/${how}`, i + 1);
+      await node.client.cancel(address, id);
+    }
+    expect(await jobs.notes(`worker-${how}`)).toEqual([CANCELLED.code, CANCELLED.code]);
+  },
+);
+
 test.for([
   ["the body of an `async with` in one line", "line", []],
   ["the entering of an `async with`, except in a finally block", "enter", ["left"]],

@@ -16,7 +16,7 @@ const TYPESCRIPT = `
 import { TerminalError } from "caxton";
 import { call } from "model";
 const notes = [];
-export async function onMessage({ text, headers }, ctx) {
+export async function onMessage({ text, headers, bytes }, ctx) {
   const [verb, name, argument, key, ...keys] = text.split(" ");
   const at = (key) => "default/" + ctx.agent + "/" + key;
   const url = (path) => ctx.config("server") + "/" + path + "/" + name;
@@ -140,7 +140,7 @@ export async function onMessage({ text, headers }, ctx) {
       }
     };
     if (argument === "returned") return work().catch(() => "partial");
-    if (argument === "exit") { await using _ = { [Symbol.asyncDispose ?? Symbol.for("Symbol.asyncDispose")]: undo }; await token; }
+    if (argument === "exit") { await using _ = { [Symbol.asyncDispose]: undo }; await token; }
     await (argument === "callback" ? token.finally(undo) : work());
   }
   if (verb === "rethrow") {
@@ -154,7 +154,7 @@ export async function onMessage({ text, headers }, ctx) {
       reject: (error) => Promise.reject(error),
     };
     const call = fetch(url("hang"));
-    if (argument === "exit") { await using _ = { [Symbol.asyncDispose ?? Symbol.for("Symbol.asyncDispose")]: () => note("undone") }; await call; }
+    if (argument === "exit") { await using _ = { [Symbol.asyncDispose]: () => note("undone") }; await call; }
     try { await call; } catch (error) {
       if (argument === "caught") for (const step of [call]) try { await step; } catch { continue; }
       else await handlers[argument](error);
@@ -163,6 +163,8 @@ export async function onMessage({ text, headers }, ctx) {
   }
   if (verb === "fallback") try { JSON.parse("{"); } catch { await fetch(url("hang"), { signal: ctx.signal }); }
   if (verb === "backup") try { JSON.parse("{"); } catch { await ctx.ask(at(name + "0"), "chain " + name + " 0", { signal: ctx.signal }); }
+  if (verb === "bytes") return bytes;
+  if (verb === "dispose") { await using _ = { [Symbol.asyncDispose]: () => ctx.ask("default/absent/x", "") }; await fetch(url("hang")); }
   if (verb === "napping") {
     const token = (async () => { await ctx.sleep(1e9); })();
     try { JSON.parse("{"); } catch { void fetch(url("hang")); await token; }
@@ -283,6 +285,7 @@ const PYTHON = `
 import asyncio, caxton, contextlib, time
 
 notes = []
+queued = asyncio.Queue()
 
 async def handle(message, ctx):
     verb, name, argument = [*message.text.split(), "", ""][:3]
@@ -477,6 +480,18 @@ async def handle(message, ctx):
         held = steps()
         async for _ in held:
             await fetch("hang")
+    if verb == "worker":
+        async def work():
+            while True:
+                job = await queued.get()
+                try:
+                    await (fetch("hang") if argument == "own" else job())
+                except caxton.AskError as error:
+                    notes.append(error.code)
+        globals()["worker"] = asyncio.create_task(work())
+    if verb == "enqueue":
+        queued.put_nowait(lambda: fetch("hang"))
+        await ctx.sleep(1e6)
     if verb == "recancelled":
         async def child():
             try:

@@ -83,6 +83,15 @@ test.for([
   expect(await jobs.deadLetters()).not.toContain(`${CANCELLED.code} ${verb}`);
 });
 
+test("the dead letter of a failed disposer has its error", async () => {
+  const message = expect.stringContaining("AGENT_NOT_FOUND") as string;
+  expect(await jobs.cancelled("dispose dispose")).toMatchObject({ ...CANCELLED, message });
+});
+
+test("`bytes` of a message is its content", async () => {
+  expect(await jobs.start("bytes echoed")).toBe("bytes echoed");
+});
+
 test("a running compensation that awaits a cancelled sleep leaves a dead letter", async () => {
   const result = jobs.start("napping napping");
   const call = await server.called("hang/napping");
@@ -207,6 +216,20 @@ describe("a message that has not begun", () => {
     expect(await jobs.cancel("retried", "failing")).toBe(CancelOutcome.REMOVED);
     expect(await jobs.notes("retried-lead", "failing")).toEqual([]);
     expect(await jobs.deadLetters("failing")).toEqual([]);
+  });
+
+  test("is a dead letter again if it is the retry of one, also across a crash", async () => {
+    await jobs.deploy("again");
+    await jobs.cancelled("botch first", "again");
+    const request = { namespace: "default", agent: "again" };
+    const [letter] = (await node.client.deadLetters.listDeadLetters(request)).deadLetters;
+    await node.client.send("default/again/first-lead", "waits occupied");
+    await server.called("hang/occupied");
+    await node.client.deadLetters.retryDeadLetter({ id: letter!.id });
+    expect(await jobs.cancel("first", "again")).toBe(CancelOutcome.REMOVED);
+    expect(await jobs.deadLetters("again")).toEqual(["MESSAGE_CANCELLED first"]);
+    await node.crash();
+    expect(await jobs.deadLetters("again")).toEqual(["MESSAGE_CANCELLED first"]);
   });
 
   test("is refused if it arrives after its cancellation, also across a crash", async () => {

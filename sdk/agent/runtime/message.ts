@@ -42,19 +42,19 @@ interface Layout {
 export class IncomingMessage implements Message {
   /** The low byte of the message's flags. It contains all flags that the host sets. */
   readonly flags: number;
-  private bytes: Uint8Array;
+  private envelope: Uint8Array;
   private known: Layout | undefined;
   declare private headerOffsets: readonly number[] | undefined;
 
   constructor(bytes: Uint8Array) {
-    this.bytes = bytes;
+    this.envelope = bytes;
     this.flags = bytes[4]!;
     this.known = undefined;
   }
 
   private get layout(): Layout {
     if (this.known !== undefined) return this.known;
-    const { bytes } = this;
+    const bytes = this.envelope;
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     const senderAt = HEADER_BYTES + view.getUint16(8, true);
     const receiverAt = senderAt + view.getUint16(10, true);
@@ -69,30 +69,35 @@ export class IncomingMessage implements Message {
     // Like `content`, it does not need the layout.
     let value = 0;
     for (let at = AT_CORRELATION + 7; at >= AT_CORRELATION; at--)
-      value = value * 256 + this.bytes[at]!;
+      value = value * 256 + this.envelope[at]!;
     return value;
   }
 
   get content(): Uint8Array {
     // Does not use the layout, because most handlers read only the content. The content is the last part of the
     // message.
-    const { bytes } = this;
+    const bytes = this.envelope;
     const length = bytes[20]! | (bytes[21]! << 8) | (bytes[22]! << 16) | (bytes[23]! << 24);
     return bytes.subarray(bytes.length - length);
   }
 
+  /** The client library has this name for the content, and authors write both sides. */
+  get bytes(): Uint8Array {
+    return this.content;
+  }
+
   /** Takes the bytes after the first ENVELOPE_BYTES_MAX of `buffer` as the content, and writes the envelope before them. */
   replaceContent(buffer: Uint8Array): void {
-    const envelope = this.bytes.subarray(0, this.layout.contentAt);
-    this.bytes = buffer.subarray(ENVELOPE_BYTES_MAX - envelope.length);
-    this.bytes.set(envelope);
+    const head = this.envelope.subarray(0, this.layout.contentAt);
+    this.envelope = buffer.subarray(ENVELOPE_BYTES_MAX - head.length);
+    this.envelope.set(head);
     this.known = undefined;
     this.layout.view.setUint32(AT_CONTENT_BYTES, buffer.length - ENVELOPE_BYTES_MAX, true);
   }
 
   /** Rules out most messages as parts of a large body and as its request, without decoding anything. */
   get mayBelongToBody(): boolean {
-    return this.bytes[6] === OTHER || this.bytes[AT_CONTENT_BYTES] === BODY_DIGEST_BYTES;
+    return this.envelope[6] === OTHER || this.envelope[AT_CONTENT_BYTES] === BODY_DIGEST_BYTES;
   }
 
   get id(): string {
@@ -177,7 +182,7 @@ export class IncomingMessage implements Message {
   header(name: string): string | undefined {
     this.headerOffsets ??= this.find(TAG_HEADER);
     for (const at of this.headerOffsets) {
-      if (this.bytes[at + name.length] !== 0) continue;
+      if (this.envelope[at + name.length] !== 0) continue;
       const text = this.value(at);
       if (text.startsWith(`${name}\0`)) return text.slice(name.length + 1);
     }
@@ -220,6 +225,6 @@ export class IncomingMessage implements Message {
   }
 
   private decode(from: number, to: number): string {
-    return host.decode(this.bytes.subarray(from, to));
+    return host.decode(this.envelope.subarray(from, to));
   }
 }

@@ -75,7 +75,9 @@ function errorText(error: Error, inner: (part: unknown) => string): string {
 /** Returns the errors that led to an error. Leaves out a cause that says the same, as errors of `fetch` have. */
 function causesOf(error: Error): unknown[] {
   const { cause } = error;
-  const errors = error instanceof AggregateError ? (error.errors as unknown[]) : [];
+  let errors = error instanceof AggregateError ? (error.errors as unknown[]) : [];
+  // `using` throws such a pair if a disposal fails too.
+  if ("error" in error && "suppressed" in error) errors = [error.error, error.suppressed];
   if (cause === undefined) return errors;
   return cause instanceof Error && cause.message === error.message ? errors : [...errors, cause];
 }

@@ -47,7 +47,7 @@ export const LEAVES: Record<string, (leaf: never) => unknown[]> = {
   URLSearchParams: pairs,
   Headers: pairs,
   DOMException: ({ message, name }: Error) => [message, name],
-  Message: (message: { bytes: Uint8Array }) => [message.bytes],
+  Message: (message: { envelope: Uint8Array }) => [message.envelope],
   Socket: ({ id, user, lastData, request }: Fields) => [id, user, lastData, request],
 };
 /**

@@ -55,8 +55,8 @@ class Handler:
 _running = ContextVar("handler")
 _open: dict[int, Handler] = {}
 _asks: dict[int, tuple[Handler, asyncio.Future]] = {}
-# The calls of tasks that go on if the handler of the call fails.
-_calls_of_workers: weakref.WeakSet[asyncio.Future] = weakref.WeakSet()
+# The asks of tasks that go on if the handler of the ask fails or is cancelled. The value is True for a call or a task.
+_asks_of_workers: weakref.WeakKeyDictionary[asyncio.Future, bool] = weakref.WeakKeyDictionary()
 _lost_events: set[int] = set()
 _shielded_asks: set[int] = set()
 # The cancelled handlers whose tasks are not cancelled yet, because shielded code is waiting.
@@ -158,7 +158,8 @@ def ask(
         timeout = math.inf
     shielded = is_shielded()
     if handler in _to_stop and not shielded:
-        raise asyncio.CancelledError
+        is_worker = _running.get(None) is not handler
+        raise AskError(_CANCELLED_CODE, "the message was cancelled") if is_worker else asyncio.CancelledError
     # The host ends only the asks that a handler has sent before it learned of its cancellation.
     if cancels_receiver or (handler.is_cancelled and not shielded):
         options = _with_header(options, codes.CANCEL_HEADER)
@@ -170,8 +171,8 @@ def ask(
         _shielded_asks.add(number)
     future = _EventFuture(number) if receiver.startswith(b"caxton/event/") else loop.create_future()
     _asks[number] = (_acting, future)
-    if _running.get(None) is not _acting and receiver.startswith(b"caxton/http/"):
-        _calls_of_workers.add(future)
+    if _running.get(None) is not _acting:
+        _asks_of_workers[future] = receiver.startswith((b"caxton/http/", b"caxton/task/"))
 
     def end_if_cancelled(done):
         if done.cancelled():
@@ -275,7 +276,7 @@ def answered(message, number: int, is_failure: bool) -> None:
     asker, future = _asks.pop(number, (None, None))
     if future is None or future.done():
         return
-    if is_failure and asker.is_cancelled and message._error_code == _CANCELLED_CODE:
+    if is_failure and asker.is_cancelled and message._error_code == _CANCELLED_CODE and future not in _asks_of_workers:
         future.cancel()
     elif is_failure:
         error = AskError(message._error_code, message.text)
@@ -313,7 +314,7 @@ def _fail(handler):
         if asker is handler:
             del _asks[number]
             if not future.done():
-                future.set_exception(call_ended() if future in _calls_of_workers else HandlerEnded())
+                future.set_exception(call_ended() if _asks_of_workers.get(future) else HandlerEnded())
                 # Marks it as seen: otherwise asyncio logs it.
                 future.exception()
     for task in _tasks_of(handler):
