@@ -70,7 +70,7 @@ declare module "caxton" {
     /** Delay before the second attempt. It then doubles, up to a minute. Default: 1,000. */
     readonly retryDelayMs?: number | undefined;
     /** Replaces the key that the program gets in each attempt. By default, each task has a key of its own. */
-    readonly idempotencyKey?: string | undefined;
+    readonly idempotencyKey?: string | number | undefined;
     readonly contentType?: string | undefined;
     /** Gets the program's newest progress. Some may be skipped. If it throws, the task is cancelled and rejects with that error. */
     readonly onProgress?: ((progress: Message) => unknown) | undefined;

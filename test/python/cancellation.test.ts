@@ -45,7 +45,7 @@ test.each(["own", "given"])(
       await jobs.server.called(`hang/${how}`, i + 1);
       await node.client.cancel(address, id);
     }
-    expect(await jobs.notes(`worker-${how}`)).toEqual([CANCELLED.code, CANCELLED.code]);
+    expect(await jobs.notes(`worker-${how}`)).toEqual(Array(2).fill("OUTCOME_UNKNOWN"));
   },
 );
 

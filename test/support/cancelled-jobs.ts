@@ -242,7 +242,18 @@ export function testCancellation(node: KitNode, jobs: Jobs): void {
 
   const cutOff = ["direct", "unawaited", "late", "parallel", "nested", "callback", "exit"];
   if (jobs.language === "typescript")
-    cutOff.push("logged", "signal", "returned", "thrown", "helper", "retried", "settled", "using");
+    cutOff.push(
+      "logged",
+      "signal",
+      "returned",
+      "thrown",
+      "helper",
+      "retried",
+      "settled",
+      "using",
+      "inline",
+      "aborted",
+    );
   test.each(cutOff)(
     "a compensation that needs a result of cancelled work leaves a dead letter (%s)",
     async (how) => {
@@ -255,7 +266,7 @@ export function testCancellation(node: KitNode, jobs: Jobs): void {
 
   const rethrows = ["helper", "prompt", "caught", "exit"];
   if (jobs.language === "typescript")
-    rethrows.push("reject", "tolerant", "ignoring", "logging", "shielding");
+    rethrows.push("reject", "tolerant", "ignoring", "logging", "shielding", "choosing");
   test.each(rethrows)(
     "a compensation that rethrows the cancellation leaves no dead letter (%s)",
     async (how) => {

@@ -131,6 +131,8 @@ export async function onMessage({ text, headers, bytes }, ctx) {
         if (argument === "parallel") await Promise.all([undo(), other()]);
         else if (argument === "thrown") { try { throw name; } catch {} await undo(); }
         else if (argument === "retried") await (async () => { let last; for (const step of [undo, undo]) try { return await step(); } catch (error) { last = error; } throw last; })();
+        else if (argument === "aborted") await (async () => { for (;;) try { return await ctx.ask("default/absent/x", ""); } catch { ctx.signal.throwIfAborted(); } })();
+        else if (argument === "inline") { using _ = null; await undo(); }
         else if (argument === "settled") throw (await Promise.allSettled([undo()]))[0].reason;
         else if (argument === "using") await (async () => { using _ = null; await undo(); })();
         else if (argument === "helper") await (async () => { try { await undo(); } catch (error) { await note("logged"); throw error; } })();
@@ -150,11 +152,12 @@ export async function onMessage({ text, headers, bytes }, ctx) {
       ignoring: async (error) => { try { await call; } catch {} throw error; },
       logging: async (error) => { try { await call; } catch { await note("logged"); } throw error; },
       shielding: (error) => ctx.shield(async () => { await note("undone"); throw error; }),
+      choosing: async (error) => { await Promise.allSettled([call]); throw error instanceof Error ? error : new Error(error); },
       prompt: async (error) => { throw error; },
       reject: (error) => Promise.reject(error),
     };
     const call = fetch(url("hang"));
-    if (argument === "exit") { await using _ = { [Symbol.asyncDispose]: () => note("undone") }; await call; }
+    if (argument === "exit") { await using _ = { [Symbol.asyncDispose]: () => Promise.allSettled([call, note("undone")]) }; await call; }
     try { await call; } catch (error) {
       if (argument === "caught") for (const step of [call]) try { await step; } catch { continue; }
       else await handlers[argument](error);
@@ -182,6 +185,14 @@ export async function onMessage({ text, headers, bytes }, ctx) {
       }
     };
     await Promise.all([step(), fetch(url("hang"))]);
+  }
+  if (verb === "lender") {
+    void new Promise((resolve) => (globalThis.lend = resolve)).then((job) => job());
+    await fetch(url("hang"));
+  }
+  if (verb === "borrower") {
+    const job = async () => { try { JSON.parse("{"); } catch (cause) { throw new Error("invalid", { cause }); } };
+    try { await new Promise((resolve, reject) => globalThis.lend(() => job().then(resolve, reject))); } catch (error) { return String(error); }
   }
   if (verb === "wake") setTimeout(globalThis.wake, 1);
   if (verb === "wrap") {

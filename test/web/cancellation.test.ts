@@ -123,6 +123,15 @@ test.each(["works", "fails"])(
   },
 );
 
+test("the handled error of a job that a cancelled handler's worker runs leaves no dead letter", async () => {
+  await jobs.deploy("lending");
+  const address = "default/lending/lent-lead";
+  await jobs.cancelled("lender lent", "lending");
+  expect((await node.client.ask(address, "borrower")).text).toBe("Error: invalid");
+  const { waits } = await node.client.actors.getActor({ address });
+  expect([waits, await mailOf(address), await jobs.deadLetters("lending")]).toEqual([[], 0, []]);
+});
+
 describe("in a program that imports async_hooks", () => {
   beforeAll(() => jobs.deploy("hooked", {}, WITH_ASYNC_HOOKS));
 

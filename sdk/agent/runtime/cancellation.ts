@@ -53,7 +53,7 @@ export function rethrown(error: unknown): unknown {
 /** Like `rethrown`, for other operands. */
 export function thrown(error: unknown): unknown {
   const shield = shieldOf(chain.owner);
-  passOn(shield, shield?.wasRejected === true);
+  passOn(shield, shield?.hasSeenRejection === true);
   return error;
 }
 
@@ -67,14 +67,14 @@ export function enterShield(caught?: unknown): Shield | undefined {
   if (!isInTurn()) return undefined;
   const shielded = chainHandler();
   const around = shieldOf(chain.owner);
-  const hasRejection = caught !== undefined && enterInner(around);
+  const caughtRejection = caught !== undefined && enterInner(around);
   const isEarlier = shielded.cancellation === undefined;
   const shield = {
     shielded,
     outer: chain.owner,
-    hasRejection,
+    caughtRejection,
     isEarlier,
-    wasRejected: around?.wasRejected,
+    hasSeenRejection: around?.hasSeenRejection,
   };
   shielded.shields = (shielded.shields ?? 0) + 1;
   shielded.cancellation?.failures.delete(caught);
@@ -83,17 +83,16 @@ export function enterShield(caught?: unknown): Shield | undefined {
   return shield;
 }
 
-/** Called when shielded code throws. Returns `error`. */
+/** Called when shielded code throws. Shielded code around it may still handle the error. Returns `error`. */
 export function failShield(shield: Shield | undefined, error: unknown): unknown {
   if (shield?.shielded.cancellation === undefined) return error;
   resumeWithError(shield);
   const outer = shieldOf(shield.outer);
-  // Shielded code around it may handle the error.
-  if (outer !== undefined) passOn(outer, shield.hasRejection || shield.last === "rejected");
-  else {
+  const isRejection = shield.caughtRejection || shield.last === "rejected";
+  if (outer === undefined) {
     shield.shielded.cancellation.threw(shield, error);
     if (shield.shielded.outcome.kind !== "pending") failedLate(shield.shielded);
-  }
+  } else if (isRejection || shield.last === "threw") passOn(outer, isRejection);
   return error;
 }
 
@@ -136,8 +135,8 @@ export function enterInner(shield: Shield | undefined): boolean {
 }
 
 /** Called when such a block ends with an error, or a `finally` block in any way. Gets the result of `enterInner`. */
-export function leaveInner(shield: Shield | undefined, wasRejected: boolean): void {
-  if (wasRejected) shield!.last = "rejected";
+export function leaveInner(shield: Shield | undefined, caughtRejection: boolean): void {
+  if (caughtRejection) shield!.last = "rejected";
 }
 
 /** Called when code that runs for the shield throws. */

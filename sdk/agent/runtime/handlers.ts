@@ -78,7 +78,7 @@ export interface Shield extends ShieldedRun {
   /** The owner of the code around it. */
   outer: Handler | Shield | undefined;
   /** True if it has caught the error of a rejected wait of the shielded code around it. */
-  readonly hasRejection: boolean;
+  readonly caughtRejection: boolean;
 }
 
 /** Error with which the pending asks and sleeps of a failed handler reject. */
@@ -412,10 +412,9 @@ export function answered(message: IncomingMessage): void {
 /** Called when the message of the turn's handler is cancelled. The host fails the handler's asks. */
 function noticed(error: Cancellation): void {
   if (own.outcome.kind !== "pending") return;
-  own.cancellation = new Stopping(
-    error,
-    [...asks.values()].filter(({ handler }) => handler === own),
-  );
+  const ownAsks = [...asks.values()].filter(({ handler }) => handler === own);
+  const stopping = (own.cancellation = new Stopping(error, ownAsks));
+  atTurnEnd.add(() => (stopping.isInFirstTurn = false));
   for (const callback of own.onCancel ?? []) callback(error);
   own.onCancel = undefined;
 }

@@ -23,8 +23,8 @@ export interface ShieldedRun {
    * rejections leave the state `threw`.
    */
   last?: "continued" | "threw" | "rejected";
-  /** Whether a wait of the code has ever failed so. The code may have stored that error, as a loop of retries does. */
-  wasRejected?: boolean | undefined;
+  /** Whether `last` has ever been `rejected`. The code may have stored that error, as a loop of retries does. */
+  hasSeenRejection?: boolean | undefined;
   /** Whether the code began before the cancellation. */
   readonly isEarlier: boolean;
 }
@@ -37,6 +37,8 @@ export class Stopping {
   readonly failures = new Set<unknown>();
   /** True if shielded code has ended because it awaited cancelled work. Its caller sees only the cancellation, so no `catch` handles this. */
   #isCutOff = false;
+  /** True until the end of the turn in which `ctx.signal` has aborted. */
+  isInFirstTurn = true;
   /** Counts the waits that the cancellation has ended or refused. */
   stops = 0;
   /** True when shielded code has run, or its ask has failed. */
@@ -79,7 +81,7 @@ export class Stopping {
     this.hasCompensated = true;
     if (run.last === "threw") return;
     run.last = "rejected";
-    run.wasRejected = true;
+    run.hasSeenRejection = true;
   }
 
   /** Called when code receives a rejection. `run` is undefined if the code is not shielded. */
@@ -105,7 +107,7 @@ export class Stopping {
 
   /** If the cancellation has stopped no other code, only the author's own use of `ctx.signal` can have stopped this one. */
   #isStoppedBySignal({ isEarlier }: ShieldedRun): boolean {
-    return isEarlier && this.stops === 0;
+    return isEarlier && this.isInFirstTurn && this.stops === 0;
   }
 
   #isKnown(error: unknown): boolean {

@@ -44,7 +44,7 @@ export function cleanupsIn(program: Program | undefined, code: string): Cleanups
       TryStatement: ({ handler, finalizer }, _, way) => {
         const inFunction = way.slice(way.findLastIndex(isFunction) + 1);
         for (const block of [handler?.body, finalizer]) if (block) around.set(block, inFunction);
-        if (handler) clauses.set(handler.body, handler);
+        if (handler && !isOfUsing(handler, code)) clauses.set(handler.body, handler);
       },
       ThrowStatement: ({ argument }, _, way) => noteThrow(argument, way),
       CallExpression: (call, _, way) => {
@@ -60,7 +60,7 @@ export function cleanupsIn(program: Program | undefined, code: string): Cleanups
   // The bundler's helper for `using` rethrows the error of the block.
   for (const statement of body?.body ?? [])
     if (code.startsWith("var __callDispose =", statement.start))
-      simple(statement, { ThrowStatement: ({ argument }) => void thrown.push(argument) });
+      simple(statement, { ThrowStatement: ({ argument }) => void rethrown.push(argument) });
   const isOutermost = (block: AnyNode): boolean =>
     !around.get(block)!.some((one) => around.has(one));
   const blocks = [...around.keys()].filter((block) => hasCall(block) && isOutermost(block));
@@ -80,7 +80,17 @@ function cleanupCallbackOf({ callee, arguments: given }: CallExpression): AnyNod
   return name === "catch" || name === "finally" ? given[0] : undefined;
 }
 
+/** Whether this is the `catch` that the bundler makes of a `using`. It only keeps the error for the `finally` block. */
+function isOfUsing({ start, end }: AnyNode, code: string): boolean {
+  return /^[^{]*\{\s*var _error\d* = _\d*, _hasError\d* = true;\s*\}$/.test(code.slice(start, end));
+}
+
+/** A choice between a parameter and a new error counts too. */
 function isParameter(operand: AnyNode, way: readonly AnyNode[]): boolean {
+  if (operand.type === "ConditionalExpression")
+    return [operand.consequent, operand.alternate].every(
+      (one) => one.type === "NewExpression" || isParameter(one, way),
+    );
   const isSame = (one?: AnyNode | null): boolean =>
     one?.type === "Identifier" && operand.type === "Identifier" && one.name === operand.name;
   return way.some((one) =>
@@ -129,7 +139,7 @@ export function shieldCleanups(
           [statement.handler?.body, `catch (error) { ${leave} throw error; }`],
           [statement.finalizer, `finally { ${leave} }`],
         ] as const) {
-          if (!inner) continue;
+          if (!inner || isOfUsing(inner, insertions.code)) continue;
           add(
             inner.start + 1,
             `const ${REJECTED} = ${RUNTIME_VARIABLE}.enterInner(${SHIELD}); try {`,

@@ -276,8 +276,11 @@ def answered(message, number: int, is_failure: bool) -> None:
     asker, future = _asks.pop(number, (None, None))
     if future is None or future.done():
         return
-    if is_failure and asker.is_cancelled and message._error_code == _CANCELLED_CODE and future not in _asks_of_workers:
+    is_stopped = is_failure and asker.is_cancelled and message._error_code == _CANCELLED_CODE
+    if is_stopped and future not in _asks_of_workers:
         future.cancel()
+    elif is_stopped and _asks_of_workers[future]:
+        future.set_exception(call_ended())
     elif is_failure:
         error = AskError(message._error_code, message.text)
         if (facts := message.headers.get("caxton-failure")) is not None:

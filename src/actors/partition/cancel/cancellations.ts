@@ -133,10 +133,8 @@ export class Cancellations {
     if (targets.length > 0) {
       // Waiting messages come first, so that none of them begins when the handler has ended.
       const target = targets.findLast(isUncancelled);
-      const isRetry = ((target?.message?.flags ?? 0) & FLAG_RETRIED) !== 0;
-      const keepsLetter =
-        (isRetry && supports(host.state.clusterVersion, "cancelledRetries")) || undefined;
-      if (target !== undefined) this.#write({ actor, message: target.seq, keepsLetter });
+      if (target !== undefined)
+        this.#write({ actor, message: target.seq, ...this.#letterFor(actor, target) });
       return targets.some(({ handler }) => handler) ? "stopping" : "removed";
     }
     const share = host.state.agents.get(agentOf(actor));
@@ -153,6 +151,16 @@ export class Cancellations {
     const refusal = idSpaceRefusal(host, share);
     if (refusal === undefined) this.#write({ actor, key });
     return refusal ?? "not-found";
+  }
+
+  /** Returns the fields of the entry that make a waiting retry a dead letter again. */
+  #letterFor(address: string, { message }: Target): { keepsLetter?: true; nowMs?: number } {
+    const { state, clock } = this.#host;
+    const isRetry = message !== undefined && (message.flags & FLAG_RETRIED) !== 0;
+    if (!isRetry || state.actorByAddress(address)!.agent.isEphemeral) return {};
+    return supports(state.clusterVersion, "cancelledRetries")
+      ? { keepsLetter: true, nowMs: clock.nowMs() }
+      : {};
   }
 
   #follow(request: PendingMessage): void {
