@@ -20,5 +20,6 @@ Its exit code decides:
 The standard streams are sockets, so on Linux the command can't open /dev/stdin or /dev/stderr.
 The result is complete when standard output closes, so redirect the output of background processes.
 A cancellation stops the command's process group. So does the end of its attempt.
+A command that is stopped counts as interrupted, whatever its exit code.
 After a timeout or a lost lease, the retry does not wait for a command that uses its grace time.
 The first Ctrl-C or SIGTERM waits for the running commands, and the second stops them.`;

@@ -23,7 +23,10 @@ export interface CommandLine {
   readonly args: readonly string[];
 }
 
-/** Resolves with the result. Settles only when the command's process group has ended, so that a report never comes before that. */
+/**
+ * Resolves as soon as the result is complete, so that a later abort does not cost it.
+ * Reading the result and a rejection wait for the end of the command's process group, so that a report never comes before that.
+ */
 export async function runCommand(
   { file, args }: CommandLine,
   task: Task,
@@ -71,11 +74,17 @@ export async function runCommand(
   const output = Buffer.concat(chunks);
   const { exitCode, signalCode } = child;
   const why = reason.trim() === "" ? "" : `: ${reason.trim()}`;
-  await groups.end(child.pid);
-  for (const pipe of [stdin, stdout, stderr]) pipe.destroy();
+  const groupEnded = groups.end(child.pid).then(() => {
+    for (const pipe of [stdin, stdout, stderr]) pipe.destroy();
+  });
   // A command that was stopped has no result, even if it then exits with 0.
+  if (exitCode === 0 && !(ended instanceof Error)) {
+    const result = new Blob([output], { type: contentTypeOf(output) });
+    const read = result.arrayBuffer.bind(result);
+    return Object.assign(result, { arrayBuffer: () => groupEnded.then(read) });
+  }
+  await groupEnded;
   if (ended instanceof Error) throw ended;
-  if (exitCode === 0) return new Blob([output], { type: contentTypeOf(output) });
   if (exitCode === null) throw new TaskInterruption(`the command died of ${signalCode!}${why}`);
   const text = `the command exited with ${exitCode}${why}`;
   throw exitCode === REJECTING_EXIT_CODE ? new TaskRejection(text) : new Error(text);

@@ -64,12 +64,13 @@ func (t *Task) Progress(content any) error {
 }
 
 // TaskHandler returns the result of a task, which is encoded like the content of a message. An error or a panic fails
-// the attempt. The context ends when the task is cancelled, when its time is over, or when its lease can't be renewed.
-// The text of [context.Cause] says which.
+// the attempt. The context ends when the task is cancelled, when its time is over, when its lease can't be renewed, or
+// at a stop that aborts. The text of [context.Cause] says which. After that, any result or error counts as an
+// interruption, because the work may be half done.
 type TaskHandler func(ctx context.Context, task *Task) (any, error)
 
 // Reject wraps the error of a handler, so that its task fails without a retry. The agent gets TASK_REJECTED with the
-// error's text.
+// error's text, unless the handler's context has ended.
 func Reject(err error) error {
 	return &taskError{err, caxtonv1.TaskReportKind_TASK_REPORT_KIND_REJECTED}
 }
@@ -120,13 +121,19 @@ func (t *Task) run(ctx context.Context, handler TaskHandler, resultBytesMax int,
 			report(succeeded)
 		case hasRun:
 			// A retry would repeat the work, and fail in the same way.
-			report(failureOf(ctx, Reject(fmt.Errorf("it has run, but its result is refused: %w", err))))
+			report(failureOf(Reject(fmt.Errorf("it has run, but its result is refused: %w", err))))
+		case ctx.Err() != nil:
+			report(failureOf(Interrupted(err)))
 		default:
-			report(failureOf(ctx, err))
+			report(failureOf(err))
 		}
 	}()
 	var result any
 	if result, err = handler(ctx, t); err != nil {
+		return
+	}
+	if reason := context.Cause(ctx); reason != nil {
+		err = fmt.Errorf("the handler returned after its abort: %w", reason)
 		return
 	}
 	hasRun = true
@@ -141,18 +148,15 @@ func (t *Task) run(ctx context.Context, handler TaskHandler, resultBytesMax int,
 	}
 }
 
-func failureOf(ctx context.Context, err error) *caxtonv1.TaskReport {
+func failureOf(err error) *caxtonv1.TaskReport {
 	// The conversion replaces bytes that are not UTF-8, which protobuf would refuse.
 	text := []rune(fmt.Sprint(err))
-	return &caxtonv1.TaskReport{Kind: kindOf(ctx, err), Error: string(text[:min(len(text), errorCharactersMax)])}
+	return &caxtonv1.TaskReport{Kind: kindOf(err), Error: string(text[:min(len(text), errorCharactersMax)])}
 }
 
 // kindOf searches all nested errors. [errors.As] would stop at the first match, and loop forever in a cycle.
-func kindOf(ctx context.Context, err error) caxtonv1.TaskReportKind {
+func kindOf(err error) caxtonv1.TaskReportKind {
 	kind := caxtonv1.TaskReportKind_TASK_REPORT_KIND_FAILED
-	if ctx.Err() != nil {
-		kind = caxtonv1.TaskReportKind_TASK_REPORT_KIND_INTERRUPTED
-	}
 	found := []error{err}
 	for i := 0; i < len(found); i++ {
 		if marked, ok := found[i].(*taskError); ok {

@@ -42,10 +42,13 @@ export interface Task extends Content {
   progress(content: unknown): void;
 }
 
-/** Returns the result, which is encoded like the content of a message. An error fails the attempt. */
+/**
+ * Returns the result, which is encoded like the content of a message. An error fails the attempt.
+ * After the task's signal has aborted, any result or error counts as an interruption, because the work may be half done.
+ */
 export type TaskHandler = (task: Task) => unknown;
 
-/** Thrown by a handler to fail its task without a retry. The agent gets TASK_REJECTED with the error's text. */
+/** Thrown by a handler to fail its task without a retry. The agent gets TASK_REJECTED with the error's text, unless the attempt was aborted. */
 export class TaskRejection extends Error {
   override readonly name = "TaskRejection";
 }
@@ -70,6 +73,8 @@ export class TaskAttempt {
   #ending: string | undefined;
   #controller: AbortController | undefined;
   #reason: Error | undefined;
+  /** Set a microtask after the abort, because `run` sees a handler's return a microtask late too. */
+  #isTooLate = false;
 
   constructor({ lease, timeoutMs }: TaskMessage, arrivedMs: number) {
     this.lease = lease;
@@ -94,6 +99,7 @@ export class TaskAttempt {
   abort(why: string): void {
     if (this.final !== undefined || this.isAborted) return;
     this.#reason = new DOMException(why, "AbortError");
+    queueMicrotask(() => (this.#isTooLate = true));
     this.#controller?.abort(this.#reason);
   }
 
@@ -115,6 +121,8 @@ export class TaskAttempt {
     try {
       if (this.#reason !== undefined) throw this.#reason;
       result = await handler(taskOf(message, this, progressed));
+      if (this.#isTooLate)
+        throw new Error(`the handler returned after its abort: ${this.#reason!.message}`);
     } catch (error) {
       this.#fail(this.#kindOf(error), textOf(error));
       return;
@@ -140,12 +148,12 @@ export class TaskAttempt {
 
   #kindOf(error: unknown): TaskReportKind {
     // An interruption wins, because the other kinds deny that the work may have taken effect.
-    if (nested(error, partsOf).some((each) => each instanceof TaskInterruption))
+    if (this.isAborted || nested(error, partsOf).some((each) => each instanceof TaskInterruption))
       return TaskReportKind.INTERRUPTED;
     const leaves = nested(error, membersOf).filter((each) => !isGroup(each));
     if (leaves.length > 0 && leaves.every((each) => each instanceof TaskRejection))
       return TaskReportKind.REJECTED;
-    return this.isAborted ? TaskReportKind.INTERRUPTED : TaskReportKind.FAILED;
+    return TaskReportKind.FAILED;
   }
 
   #fail(kind: TaskReportKind, text: string): void {

@@ -159,6 +159,28 @@ test("the second signal stops the commands, and reports their interruption", asy
   await ended(pid);
 });
 
+test("an abort interrupts a command whatever its exit code, but keeps a complete result", async () => {
+  const program = serve("late", ["sh"], ["--grace", "10m"]);
+  const child = `trap 'echo $$ > complete' TERM; : > trapped; until [ -e leave ]; do sleep 0.02; done`;
+  const inputs = [
+    `(${child}) > /dev/null 2>&1 & until [ -e trapped ]; do sleep 0.02; done; echo done`,
+    ...[0, 65].map((code) => `trap 'exit ${code}' TERM; sleep 600 & echo $! > late-${code}; wait`),
+  ];
+  const outcomes = agent.runAll({ queue: "late", inputs, attemptsMax: 1 });
+  await Promise.all(["complete", "late-0", "late-65"].map(pidIn));
+  program.child.kill("SIGINT");
+  await program.logged("waiting for");
+  program.child.kill("SIGINT");
+  // The report of the result waits for the command's child.
+  await until(async () => (await agent.queue("late"))?.running === 1);
+  writeFileSync(join(folder, "leave"), "");
+  const interrupted = {
+    code: "OUTCOME_UNKNOWN",
+    error: expect.stringContaining("AbortError: The program is stopping"),
+  };
+  expect(await outcomes).toMatchObject([{ result: "done\n" }, interrupted, interrupted]);
+});
+
 test("no command outlives a program that is killed", async () => {
   const program = serve("killed");
   await agent.send({ queue: "killed", inputs: ["sleep 600 & echo $! > killed; wait"] });

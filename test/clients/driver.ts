@@ -109,6 +109,8 @@ export interface Commands {
    * | "nothing"     | returns no value                                                                           |
    * | "flood"       | reports 16 KiB of progress 400 times, 1 ms apart. Then has the event `{isFlooded}`         |
    * | "hang"        | reports the progress "waiting". At its cancellation, has the event `{abortedBy}` and fails |
+   * | "quit"        | waits for its cancellation, and then returns no value                                      |
+   * | "quit-reject" | waits for its cancellation, and then rejects the task with the text "gave up"              |
    * | "hold"        | blocks until `release`. Then returns the JSON `{held: true}`, or fails if it was cancelled |
    */
   serve: [Serving, object];

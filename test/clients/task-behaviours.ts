@@ -3,6 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, vi } from "vitest";
 import { connect as connectTo } from "../../sdk/client-ts/index.ts";
+import { TaskReportKind } from "../../src/gen/caxton/v1/task.ts";
 import { actorsOf, PATIENTLY } from "../cluster-cases/clients.ts";
 import { MIB } from "../support/large-contents.ts";
 import type { TaskAgent } from "../support/task-agent.ts";
@@ -172,6 +173,38 @@ export const TASKS: Behaviours = {
     await Promise.all([closed.running, closed.aborted()]);
     expect(await agent.outcomes(`${name}-closed`)).toMatchObject([{ code: "OUTCOME_UNKNOWN" }]);
   },
+
+  async "reports a result or a rejection after a stop that aborts as an interruption"(scene) {
+    const { agent, name: queue } = scene;
+    const program = await serving(await scene.connect(), queue, { abort: true });
+    const outcomes = agent.runAll({ queue, inputs: ["quit", "quit-reject"], attemptsMax: 1 });
+    await program.attempted(2);
+    await program.stop();
+    expect(await outcomes).toMatchObject(
+      [/returned after its abort: the program is stopping/i, /gave up/].map((text) => ({
+        code: "OUTCOME_UNKNOWN",
+        error: expect.stringMatching(text),
+      })),
+    );
+  },
+
+  "reports a result after a lapsed lease as an interruption, and keeps an earlier one": (scene) =>
+    withStandIn(scene, LEASE_MS, async (node) => {
+      node.write({ tasks: [taskOf("early", "nothing"), taskOf("late", "quit")] });
+      await vi.waitUntil(() => node.ended().includes("late"), OFTEN);
+      // The next stream gets the unanswered reports again, after the abort of both attempts.
+      node.stream!.end();
+      node.requests.length = 0;
+      await vi.waitUntil(() => new Set(node.ended()).size === 2, OFTEN);
+      const reports = node.requests.flatMap((request) => request.reports);
+      expect(Object.fromEntries(reports.map((report) => [report.lease, report]))).toMatchObject({
+        early: { kind: TaskReportKind.SUCCEEDED },
+        late: {
+          kind: TaskReportKind.INTERRUPTED,
+          error: expect.stringMatching(/returned after its abort: the task's lease has lapsed/i),
+        },
+      });
+    }),
 
   "releases a task that arrives after a stop that aborts": (scene) =>
     behindProxies(scene, ["a"], async (client, [proxy]) => {

@@ -165,18 +165,26 @@ describe("a running task is not repeated", () => {
 
   test("if its node was frozen for longer than the lease", async () => {
     const gate = Promise.withResolvers<string>();
-    const { attempts } = agent.serve("frozen", () => gate.promise, { leaseMs: 3000 }, ownClient());
-    await agent.send({ queue: "frozen", attemptsMax: 1 });
-    await until(() => attempts.length === 1);
+    const { attempts } = agent.serve(
+      "frozen",
+      (task) => (task.text === "early" ? gate.promise : aborted(task)),
+      { leaseMs: 3000 },
+      ownClient(),
+    );
+    await agent.send({ queue: "frozen", inputs: ["early", "late"], attemptsMax: 1 });
+    await until(() => attempts.length === 2);
     const { pid } = node.server;
     process.kill(pid, "SIGSTOP");
     onTestFinished(() => void process.kill(pid, "SIGCONT"));
-    await aborted(attempts[0]!);
+    gate.resolve("done");
+    await aborted(attempts[1]!);
     // The node's side of the lease has a margin.
     await delay(1000);
-    gate.resolve("done");
     process.kill(pid, "SIGCONT");
-    expect(await agent.outcomes("frozen")).toMatchObject([{ result: "done" }]);
+    expect(await agent.outcomes("frozen")).toMatchObject([
+      { result: "done" },
+      { code: "OUTCOME_UNKNOWN", error: expect.stringContaining("returned after its abort") },
+    ]);
   });
 
   test.for(["SIGKILL", "SIGTERM"] as const)(
@@ -231,6 +239,21 @@ test("a program that stops with `abort` starts no task that was on its way", asy
   proxy.heal();
   await stopped;
   expect(attempts.map(({ signal }) => signal.aborted)).toEqual([true]);
+});
+
+test("a result counts only if its handler has returned before the abort", async () => {
+  const gate = Promise.withResolvers<string>();
+  const { attempts, server } = agent.serve("returning", (task) =>
+    task.text === "early" ? gate.promise : aborted(task),
+  );
+  const outcomes = agent.runAll({ queue: "returning", inputs: ["early", "late"], attemptsMax: 1 });
+  await until(() => attempts.length === 2);
+  gate.resolve("done");
+  await server.stop({ abort: true });
+  expect(await outcomes).toMatchObject([
+    { result: "done" },
+    { code: "OUTCOME_UNKNOWN", error: expect.stringContaining("returned after its abort") },
+  ]);
 });
 
 describe("a queue", () => {

@@ -51,10 +51,10 @@ type TaskServiceClient interface {
 	//     a result above `result_bytes_max` with REJECTED. A request has at most 1,000 reports, and at most 1 MiB of contents
 	//     unless they are all of one lease.
 	//  3. aborts a handler at `stop`, and when `lease_ms` have passed since its task or its newest `renewed` arrived. If the
-	//     handler then fails, the report is INTERRUPTED. It starts no handler for a task that may have arrived more than half of
-	//     `lease_ms` ago, such as while the program was frozen, unless the lease has been renewed since. It waits
-	//     for that renewal, or ends the stream and ignores its tasks. A task that has not begun is INTERRUPTED only after `stop`.
-	//     A program that aborts keeps it in `held` until `done`.
+	//     handler ends after any abort, the report is INTERRUPTED, also for a result or a rejection. It starts no
+	//     handler for a task that may have arrived more than half of `lease_ms` ago, such as while the program was frozen,
+	//     unless the lease has been renewed since. It waits for that renewal, or ends the stream and ignores its tasks. A
+	//     task that has not begun is INTERRUPTED only after `stop`. A program that aborts keeps it in `held` until `done`.
 	//  4. opens another stream, to any node, when the stream ends or has brought no response for half of `lease_ms`. It
 	//     ignores the old stream from then on, and writes the unanswered final reports again. It gives up only if the error
 	//     is neither retryable nor one of the connection, and a new token does not help.
@@ -135,10 +135,10 @@ type TaskServiceServer interface {
 	//     a result above `result_bytes_max` with REJECTED. A request has at most 1,000 reports, and at most 1 MiB of contents
 	//     unless they are all of one lease.
 	//  3. aborts a handler at `stop`, and when `lease_ms` have passed since its task or its newest `renewed` arrived. If the
-	//     handler then fails, the report is INTERRUPTED. It starts no handler for a task that may have arrived more than half of
-	//     `lease_ms` ago, such as while the program was frozen, unless the lease has been renewed since. It waits
-	//     for that renewal, or ends the stream and ignores its tasks. A task that has not begun is INTERRUPTED only after `stop`.
-	//     A program that aborts keeps it in `held` until `done`.
+	//     handler ends after any abort, the report is INTERRUPTED, also for a result or a rejection. It starts no
+	//     handler for a task that may have arrived more than half of `lease_ms` ago, such as while the program was frozen,
+	//     unless the lease has been renewed since. It waits for that renewal, or ends the stream and ignores its tasks. A
+	//     task that has not begun is INTERRUPTED only after `stop`. A program that aborts keeps it in `held` until `done`.
 	//  4. opens another stream, to any node, when the stream ends or has brought no response for half of `lease_ms`. It
 	//     ignores the old stream from then on, and writes the unanswered final reports again. It gives up only if the error
 	//     is neither retryable nor one of the connection, and a new token does not help.

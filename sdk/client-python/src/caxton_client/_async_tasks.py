@@ -53,17 +53,15 @@ class AsyncTaskServer:
             self._loop.call_soon_threadsafe(function)
 
     def _start(self, attempt: Attempt) -> None:
-        async def handle() -> object:
-            return await self._handler(attempt.task)
+        async def handle() -> None:
+            attempt.returned(await self._handler(attempt.task))
 
         # A callback, because a task that is cancelled before its first step runs none of its code.
-        def finish(running: "asyncio.Task[object]") -> None:
+        def finish(running: "asyncio.Task[None]") -> None:
             try:
-                result = running.result()
+                running.result()
             except BaseException as error:
                 attempt.raised(error)
-            else:
-                attempt.returned(result)
 
         running = self._loop.create_task(handle())
         running.add_done_callback(finish)

@@ -27,7 +27,10 @@ log = logging.getLogger("caxton_client")
 
 
 class TaskRejection(Exception):
-    """Raised by a handler to fail its task without a retry. The agent gets TASK_REJECTED with the error's text."""
+    """Raised by a handler to fail its task without a retry.
+
+    The agent gets TASK_REJECTED with the error's text, unless the attempt was aborted.
+    """
 
 
 class TaskInterruption(Exception):
@@ -52,7 +55,10 @@ class Task(Content):
     last_progress: Content | None
     """The newest progress of earlier attempts."""
     cancelled: threading.Event
-    """Set when the task is cancelled, when its time is over, or when its lease can't be renewed."""
+    """Set when the task is cancelled, when its time is over, when its lease can't be renewed, or at a stop that aborts.
+
+    After that, any result or error of the handler counts as an interruption, because the work may be half done.
+    """
     _report: Callable[[bytes, str], None] = field(repr=False)
     _reason: Callable[[], str | None] = field(default=lambda: None, repr=False)
 
@@ -117,30 +123,34 @@ class Attempt:
             self.interrupt(reason)
 
     def returned(self, result: object) -> None:
+        """Must be called as soon as the handler has returned, so that a later abort does not cost its result."""
+        if self._reason is not None:
+            return self.raised(TaskInterruption(f"the handler returned after its abort: {self._reason}"))
         try:
             payload, content_type = encoded("" if result is None else result)
             if len(payload) > (limit := self._result_bytes_max):
                 raise ValueError(f"The content has {len(payload)} bytes; limits.messageBytesMax is {limit}.")
         except Exception as error:
             # A retry would repeat the work, and fail in the same way.
-            self.raised(TaskRejection(f"it has run, but its result is refused: {_text_of(error)}"))
+            self._fail(task_pb2.TASK_REPORT_KIND_REJECTED, f"it has run, but its result is refused: {_text_of(error)}")
         else:
             self._deliver(task_pb2.TASK_REPORT_KIND_SUCCEEDED, payload, content_type)
 
     def raised(self, error: BaseException) -> None:
         leaves = [each for each in _nested(error, _members_of) if not _members_of(each)]
         # An interruption wins, because the other kinds deny that the work may have taken effect.
-        if any(isinstance(each, TaskInterruption) for each in _nested(error, _parts_of)):
+        if self._reason is not None or any(isinstance(each, TaskInterruption) for each in _nested(error, _parts_of)):
             kind = task_pb2.TASK_REPORT_KIND_INTERRUPTED
         elif all(isinstance(each, TaskRejection) for each in leaves):
             kind = task_pb2.TASK_REPORT_KIND_REJECTED
-        elif self.task.cancelled.is_set():
-            kind = task_pb2.TASK_REPORT_KIND_INTERRUPTED
         else:
             kind = task_pb2.TASK_REPORT_KIND_FAILED
             # The agent gets only the text, without the traceback.
             log.warning("attempt %d at task %s failed", self.task.attempt, self.task.idempotency_key, exc_info=error)
-        text = _text_of(error)[:ERROR_CHARACTERS_MAX].encode(errors="replace").decode()
+        self._fail(kind, _text_of(error))
+
+    def _fail(self, kind: task_pb2.TaskReportKind, text: str) -> None:
+        text = text[:ERROR_CHARACTERS_MAX].encode(errors="replace").decode()
         self._report(TaskReport(lease=self._lease, kind=kind, error=text))
 
     def _deliver(self, kind: task_pb2.TaskReportKind, content: bytes, content_type: str) -> None:

@@ -214,6 +214,12 @@ func (s server) handle(ctx context.Context, task *client.Task) (any, error) {
 		<-ctx.Done()
 		s.emit(object{"abortedBy": context.Cause(ctx).Error()})
 		return nil, ctx.Err()
+	case "quit":
+		<-ctx.Done()
+		return nil, nil
+	case "quit-reject":
+		<-ctx.Done()
+		return nil, client.Reject(errors.New("gave up"))
 	case "hold":
 		<-s.released
 		return object{"held": true}, ctx.Err()

@@ -325,6 +325,16 @@ public final class Driver {
         }
         yield null;
       }
+      case "quit", "quit-reject" -> {
+        try {
+          Thread.sleep(Long.MAX_VALUE);
+        } catch (InterruptedException aborted) {
+          if (task.text().equals("quit-reject")) {
+            throw new TaskRejection("gave up");
+          }
+        }
+        yield null;
+      }
       case "hold" -> {
         released.await();
         yield Content.ofJson("{\"held\":true}");

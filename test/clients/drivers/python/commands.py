@@ -111,7 +111,9 @@ def handle_at_once(text, task):
             return {1, 2}
         case "huge":
             return bytes(2**25 + 1)
-        case "nothing":
+        case "quit-reject":
+            raise TaskRejection("gave up")
+        case "nothing" | "quit":
             return None
     return task.content
 

@@ -3,6 +3,7 @@
 import asyncio
 import json
 import sys
+from contextlib import suppress
 
 from commands import announce, arguments, handle_at_once, many, of_error, of_event, of_reply, pass_warnings, write
 
@@ -29,6 +30,9 @@ async def handle(command, task):
             except asyncio.CancelledError:
                 write(command, event={"abortedBy": task.cancel_reason})
                 raise
+        case "quit" | "quit-reject":
+            with suppress(asyncio.CancelledError):
+                await asyncio.Event().wait()
         case "hold":
             await gates[command["id"]].wait()
             return {"held": True}

@@ -27,6 +27,9 @@ def handle(command, task):
             task.progress("waiting")
             task.cancelled.wait()
             write(command, event={"abortedBy": task.cancel_reason})
+        case "quit" | "quit-reject":
+            task.cancelled.wait()
+            return handle_at_once(text, task)
         case "hold":
             gates[command["id"]].wait()
         case _:

@@ -68,6 +68,11 @@ async function handle(task: Task, released: Promise<void>, emit: (event: object)
       if (!signal.aborted) await once(signal, "abort");
       emit({ abortedBy: String(signal.reason) });
       throw signal.reason;
+    case "quit":
+    case "quit-reject":
+      if (!signal.aborted) await once(signal, "abort");
+      if (text === "quit") return undefined;
+      throw new TaskRejection("gave up");
     case "hold":
       await released;
       signal.throwIfAborted();

@@ -118,16 +118,20 @@ public final class Task {
   void run(TaskHandler handler, int resultBytesMax) {
     TaskReport report;
     try {
-      report = resultOf(interruptibly(handler), resultBytesMax);
+      Content result = interruptibly(handler);
+      if (isCancelled()) {
+        throw new TaskInterruption("the handler returned after its abort: " + cancelReason);
+      }
+      report = resultOf(result, resultBytesMax);
     } catch (Throwable failure) {
-      report = failureOf(failure);
+      report = failureOf(failure, isCancelled());
     }
     reports.accept(report);
   }
 
   /** Ends an attempt whose handler could not start. */
   void fail(Throwable failure) {
-    reports.accept(failureOf(failure));
+    reports.accept(failureOf(failure, isCancelled()));
   }
 
   private Content interruptibly(TaskHandler handler) throws Exception {
@@ -157,21 +161,20 @@ public final class Task {
       return reportOf(TaskReportKind.TASK_REPORT_KIND_SUCCEEDED, result);
     } catch (RuntimeException refusal) {
       // A retry would repeat the work, and fail in the same way.
-      throw new TaskRejection("it has run, but its result is refused: " + refusal);
+      return failureOf(
+          new TaskRejection("it has run, but its result is refused: " + refusal), false);
     }
   }
 
-  private TaskReport failureOf(Throwable failure) {
+  private TaskReport failureOf(Throwable failure, boolean isAborted) {
     TaskReportKind kind = TaskReportKind.TASK_REPORT_KIND_FAILED;
     List<Throwable> failures = nested(failure, Task::partsOf);
     // An interruption wins, because the other kinds deny that the work may have taken effect.
-    if (failures.stream().anyMatch(TaskInterruption.class::isInstance)) {
+    if (isAborted || failures.stream().anyMatch(TaskInterruption.class::isInstance)) {
       kind = TaskReportKind.TASK_REPORT_KIND_INTERRUPTED;
     } else if (nested(failure, Task::wrappedBy).stream()
         .anyMatch(TaskRejection.class::isInstance)) {
       kind = TaskReportKind.TASK_REPORT_KIND_REJECTED;
-    } else if (isCancelled()) {
-      kind = TaskReportKind.TASK_REPORT_KIND_INTERRUPTED;
     } else {
       // The agent gets only the text, without the stack.
       String text = "attempt %d at task %s failed".formatted(attempt(), idempotencyKey());

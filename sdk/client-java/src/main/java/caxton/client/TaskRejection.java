@@ -4,7 +4,7 @@ package caxton.client;
 public final class TaskRejection extends RuntimeException {
   private static final long serialVersionUID = 1;
 
-  /** The agent gets TASK_REJECTED with the message. */
+  /** The agent gets TASK_REJECTED with the message, unless the attempt was aborted. */
   public TaskRejection(String message) {
     super(message);
   }
