@@ -21,6 +21,24 @@ test("a package's closure is carried into the first version with a catch block",
 });
 
 test.each([
+  "try { return JSON.parse('['); } catch { return 2; }",
+  "try { return JSON.parse('['); } catch (error) { if (!(error instanceof SyntaxError)) throw error; return Math.abs(2); }",
+  "return Promise.reject(1).catch(async (n) => (await n) + 1);",
+])("an unedited formula keeps its result in the first version with a shield: %s", async (code) => {
+  const program = (more: string) => ({
+    "index.ts": agent(
+      `import { computed } from "p"; const total = computed(() => { ${code} });`,
+      `total.value ??= await total.formula(); ${more}`,
+      "total.value",
+    ),
+    "node_modules/p/index.js": "export const computed = (formula) => ({ formula });",
+  });
+  const actor = await changed(program(""));
+  const next = await upgrade(actor, program("ctx.shield(() => 0);"));
+  expect([next.report!.lost, shown(next)]).toEqual([[], 2]);
+});
+
+test.each([
   ["try { throw 1; } catch (e) { out.push(await await e); var kept = 2; } out.push(kept);", [1, 2]],
   ["a: for (const n of [1, 2]) try { throw n; } catch { out.push(n); continue a; }", [1, 2]],
   ["out.push((() => { try { return 1; } finally { return Math.abs(2); } })());", [2]],

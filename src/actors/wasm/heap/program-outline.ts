@@ -11,6 +11,7 @@ import {
   type Program,
   type Statement,
 } from "acorn";
+import { blankInsertedTexts } from "../../../base/bundling/inserted-texts.ts";
 import { BUNDLE_MARK } from "../../../base/bundling/bundling.ts";
 import { UnreadableMemory } from "./bounded-memory.ts";
 import { AUTHOR, RUNTIME } from "./heap.ts";
@@ -208,10 +209,10 @@ export function withoutNumber(name: string): string {
   return name.replace(/(?<=\D)\d+$/, "");
 }
 
-/** Throws UnreadableMemory. */
+/** Leaves out the texts that only some builds insert. Throws UnreadableMemory. */
 export function parseProgram(text: string, comments: Comment[] = []): Program {
   try {
-    return parse(text, { ecmaVersion: "latest", onComment: comments });
+    return parse(blankInsertedTexts(text), { ecmaVersion: "latest", onComment: comments });
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
     throw new UnreadableMemory(

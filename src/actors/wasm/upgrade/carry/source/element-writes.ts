@@ -234,7 +234,7 @@ export function originsOf(node: AnyNode | null | undefined, withReceiver = false
 
 function originsOfResult({ callee, arguments: given }: CallExpression): string[] {
   const [first, second] = given;
-  if (RUNTIME_WRAPPER.test(nameOf(callee))) return originsOf(given.at(-1));
+  if (RUNTIME_WRAPPER.test(nameOf(callee))) return originsOf(first);
   if (/^Object\.(values|entries)$/.test(dottedName(callee))) return originsOf(first);
   const isFrom = dottedName(callee) === "Array.from";
   if (isFrom && second === undefined) return originsOf(first).map(partOf).map(copyOf);

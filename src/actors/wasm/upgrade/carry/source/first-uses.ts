@@ -5,7 +5,7 @@
 import type { AnyNode, AssignmentExpression, CallExpression } from "acorn";
 import { recursive, type RecursiveVisitors, simple } from "acorn-walk";
 import { dottedName } from "./expression-forms.ts";
-import { isEmptyLiteral, nameOf } from "./node-names.ts";
+import { isEmptyLiteral, nameOf, RUNTIME_WRAPPER } from "./node-names.ts";
 
 /** The usual name of a handler's context. Unlike other parameters, the context does not count as an input (see `inputsOf`). */
 export const CONTEXT = /^ctx\d*$/;
@@ -105,7 +105,10 @@ export class FirstUses {
         words.push("operator" in node ? node.operator : node.type.replace(/.*Statement$/, ""));
     };
     const visitors: RecursiveVisitors<undefined> = {
-      Expression: (node, _, walk) => {
+      Expression: (given, _, walk) => {
+        const isWrapper =
+          given.type === "CallExpression" && RUNTIME_WRAPPER.test(nameOf(given.callee));
+        const node = isWrapper ? given.arguments[0]! : given;
         record(node);
         walk(node, _);
       },

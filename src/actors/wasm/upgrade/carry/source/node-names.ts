@@ -5,8 +5,8 @@ import { withoutNumber } from "../../../heap/program-outline.ts";
 /** A longer string literal is not used as a name, because it is probably prose that the author may edit. */
 const NAME_LENGTH_MAX = 40;
 
-/** Matches the names of the runtime's wrappers of `await` and of shielded code. Each stands for its last argument. */
-export const RUNTIME_WRAPPER = /^([\u01c1\u01c2]|(leave|resume)Shield|shield(Steps|Callback))$/;
+/** Matches the names of the runtime's wrappers of `await`. Each stands for its argument. */
+export const RUNTIME_WRAPPER = /^[\u01c1\u01c2]$/;
 
 /** Returns the last name in an expression such as `this.bus.on`, or "". */
 export function nameOf(node: AnyNode | null | undefined): string {
