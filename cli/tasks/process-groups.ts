@@ -23,6 +23,15 @@ export class ProcessGroups {
     for (const part of [this.#watchdog, this.#watchdog.stdin]) part.on("error", () => undefined);
   }
 
+  get size(): number {
+    return this.#groups.size;
+  }
+
+  /** Resolves when each group has ended. */
+  async ended(): Promise<void> {
+    while (this.size > 0) await delay(POLL_MS);
+  }
+
   add(group: number): void {
     this.#groups.add(group);
     this.#report();

@@ -25,7 +25,7 @@ export interface CommandLine {
 
 /**
  * Resolves as soon as the result is complete, so that a later abort does not cost it.
- * Reading the result and a rejection wait for the end of the command's process group, so that a report never comes before that.
+ * No report comes before the end of the command's process group: the result can be read only then, and an error is thrown only then.
  */
 export async function runCommand(
   { file, args }: CommandLine,

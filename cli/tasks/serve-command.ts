@@ -25,15 +25,12 @@ export async function serveCommand(
 ): Promise<void> {
   requireRunnable(command.file);
   const groups = new ProcessGroups(grace);
-  const running = new Set<Promise<Blob>>();
   let unrunnable: UsageError | undefined;
   let server: TaskServer;
   const stop = (abort: boolean): void => void server.stop({ abort }).catch(() => undefined);
   const handle = async (task: Task): Promise<Blob> => {
-    const run = runCommand(command, task, groups);
-    running.add(run);
     try {
-      return await run;
+      return await runCommand(command, task, groups);
     } catch (error) {
       const { code, message } = ensureError(error) as NodeJS.ErrnoException;
       // Every further task would fail too.
@@ -44,8 +41,6 @@ export async function serveCommand(
       // The lines of standard error are in the log already.
       note(`attempt ${task.attempt} at ${task.idempotencyKey}: ${message.split(": ", 1)[0]!}`);
       throw error;
-    } finally {
-      running.delete(run);
     }
   };
   try {
@@ -61,7 +56,7 @@ export async function serveCommand(
     if (++signals > 2) process.exit();
     if (signals === 2) process.exitCode = EXIT.interrupted;
     stop(signals === 2);
-    const commands = many(running.size, "command");
+    const commands = many(groups.size, "command");
     note(
       signals === 1 ? `waiting for ${commands}; interrupt again to abort` : `stopping ${commands}`,
     );
@@ -72,7 +67,7 @@ export async function serveCommand(
     if (signals === 0) note(`serving ${queue} with ${many(slots, "slot")}`);
     await server.closed;
   } finally {
-    await Promise.allSettled(running);
+    await groups.ended();
   }
   if (unrunnable !== undefined) throw unrunnable;
 }

@@ -73,8 +73,6 @@ export class TaskAttempt {
   #ending: string | undefined;
   #controller: AbortController | undefined;
   #reason: Error | undefined;
-  /** Set a microtask after the abort, because `run` sees a handler's return a microtask late too. */
-  #isTooLate = false;
 
   constructor({ lease, timeoutMs }: TaskMessage, arrivedMs: number) {
     this.lease = lease;
@@ -99,7 +97,6 @@ export class TaskAttempt {
   abort(why: string): void {
     if (this.final !== undefined || this.isAborted) return;
     this.#reason = new DOMException(why, "AbortError");
-    queueMicrotask(() => (this.#isTooLate = true));
     this.#controller?.abort(this.#reason);
   }
 
@@ -121,7 +118,7 @@ export class TaskAttempt {
     try {
       if (this.#reason !== undefined) throw this.#reason;
       result = await handler(taskOf(message, this, progressed));
-      if (this.#isTooLate)
+      if (this.isAborted)
         throw new Error(`the handler returned after its abort: ${this.#reason!.message}`);
     } catch (error) {
       this.#fail(this.#kindOf(error), textOf(error));

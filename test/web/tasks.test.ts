@@ -249,6 +249,7 @@ test("a result counts only if its handler has returned before the abort", async 
   const outcomes = agent.runAll({ queue: "returning", inputs: ["early", "late"], attemptsMax: 1 });
   await until(() => attempts.length === 2);
   gate.resolve("done");
+  await new Promise(setImmediate);
   await server.stop({ abort: true });
   expect(await outcomes).toMatchObject([
     { result: "done" },
