@@ -498,7 +498,7 @@ async def handle(message, ctx):
                 try:
                     await (fetch("hang") if argument == "own" else job())
                 except caxton.AskError as error:
-                    notes.append(error.code)
+                    notes.append("retry" if caxton.is_interrupted(error) else error.code)
         globals()["worker"] = asyncio.create_task(work())
     if verb == "enqueue":
         queued.put_nowait(lambda: fetch("hang"))

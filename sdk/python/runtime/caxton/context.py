@@ -141,7 +141,7 @@ class Context:
         attempt_timeout: float | None = 3600,
         attempts_max: int | None = 5,
         retry_delay: float = 1,
-        idempotency_key: str | None = None,
+        idempotency_key: str | int | None = None,
         content_type: str | None = None,
         on_progress: Callable[[Message], object] | None = None,
     ) -> asyncio.Future:

@@ -26,14 +26,18 @@ class HandlerEnded(AskError):
         super().__init__("AGENT_FAILED", "this handler has failed: what is left of it can have no effects")
 
 
-def call_ended() -> AskError:
+def call_ended(is_cancelled: bool = False) -> AskError:
     """For a task that goes on, and must not take its call for one that has not left."""
-    return AskError("OUTCOME_UNKNOWN", "the call has ended with the handler for which it was made, and may have taken effect")
+    error = AskError("OUTCOME_UNKNOWN", "the call has ended with the handler for which it was made, and may have taken effect")
+    error._facts = ("cancelled",) if is_cancelled else ()
+    return error
 
 
 def is_interrupted(error: BaseException) -> bool:
     """Whether a crash or a broken connection has cut a call or a stream, however a package has wrapped the error."""
-    return any(isinstance(cause, AskError) and cause.code == "OUTCOME_UNKNOWN" for cause in causes_of(error))
+    asked = (cause for cause in causes_of(error) if isinstance(cause, AskError))
+    unknown = [cause for cause in asked if cause.code == "OUTCOME_UNKNOWN"]
+    return bool(unknown) and not any("cancelled" in cause._facts for cause in unknown)
 
 
 def causes_of(error: BaseException) -> Iterator[BaseException]:

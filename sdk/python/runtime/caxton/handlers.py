@@ -235,7 +235,9 @@ def begin(message, function) -> None:
                 result = await result
             if handler.stopping:
                 # A handler that returns has had the chance to handle the failures of its tasks. It can't see a cut-off.
-                handler.stopping = tuple(task for task in handler.stopping if not (task.done() and isinstance(task, asyncio.Task)))
+                handler.stopping = tuple(
+                    task for task in handler.stopping if not (task.done() and isinstance(task, asyncio.Task))
+                )
             if type(result) is not Response:
                 return result
             from .web.sender import respond
@@ -280,7 +282,7 @@ def answered(message, number: int, is_failure: bool) -> None:
     if is_stopped and future not in _asks_of_workers:
         future.cancel()
     elif is_stopped and _asks_of_workers[future]:
-        future.set_exception(call_ended())
+        future.set_exception(call_ended(is_cancelled=True))
     elif is_failure:
         error = AskError(message._error_code, message.text)
         if (facts := message.headers.get("caxton-failure")) is not None:

@@ -11,7 +11,7 @@ from .message import Message
 
 
 def headers_of(
-    attempts_max: float | None, attempt_timeout: float | None, retry_delay: float, idempotency_key: str | None
+    attempts_max: float | None, attempt_timeout: float | None, retry_delay: float, idempotency_key: object
 ) -> dict[str, str]:
     """The node checks the values, so that each SDK refuses the same ones."""
     headers = {
@@ -21,7 +21,7 @@ def headers_of(
     }
     if idempotency_key is not None:
         # The default text of an object has its address, which is the same in other actors.
-        has_text = type(idempotency_key) is int or type(idempotency_key).__str__ is not object.__str__
+        has_text = isinstance(idempotency_key, int) or type(idempotency_key).__str__ is not object.__str__
         headers["caxton-idempotency-key"] = str(idempotency_key) if has_text else ""
     return headers
 

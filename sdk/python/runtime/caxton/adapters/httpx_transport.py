@@ -17,7 +17,7 @@ _REFUSED_OPTIONS = {
     "cert": "send a secret in a header",
 }
 # The node's reason, if the last request of this task has an unknown outcome.
-_lost: ContextVar[str | None] = ContextVar("lost", default=None)
+_lost: ContextVar[tuple[str, tuple[str, ...]] | None] = ContextVar("lost", default=None)
 
 
 def adapt_transports(module: ModuleType) -> None:
@@ -80,12 +80,14 @@ async def _exchange(httpx: ModuleType, request: Any) -> Any:
 
 def _refuse_repeat(httpx: ModuleType, request: Any) -> None:
     """Stops the clients of openai and anthropic from sending again what the node would not. They number their attempts."""
-    reason = _lost.get()
-    if reason is None or request.headers.get("x-stainless-retry-count", "0") == "0":
+    lost = _lost.get()
+    if lost is None or request.headers.get("x-stainless-retry-count", "0") == "0":
         _lost.set(None)
         return
     advice = "It is not sent again. If that does no harm, set 'idempotent: true' in the rule of the manifest."
+    reason, facts = lost
     error = AskError("OUTCOME_UNKNOWN", f"{reason} {advice}")
+    error._facts = facts
     raise httpx.ReadError(str(error)) from error
 
 
@@ -104,7 +106,7 @@ async def _in_time[T](httpx: ModuleType, request: Any, answer: Awaitable[T]) -> 
     except AskError as error:
         may_repeat = request.method in _SAFE_TO_REPEAT or "idempotent" in error._facts
         if error.code == "OUTCOME_UNKNOWN" and not may_repeat:
-            _lost.set(str(error).removeprefix(f"{error.code}: "))
+            _lost.set((str(error).removeprefix(f"{error.code}: "), error._facts))
         kinds = {"OUTCOME_UNKNOWN": httpx.ReadError, "HTTP_REQUEST_INVALID": httpx.LocalProtocolError}
         kind = httpx.ReadTimeout if "timeout" in error._facts else kinds.get(error.code, httpx.ConnectError)
         raise kind(str(error)) from error
