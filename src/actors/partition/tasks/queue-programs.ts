@@ -10,6 +10,8 @@ import type { ProgramAnswer, ProgramAttempts, ProgramStatus } from "./task-proto
 
 /** Time without a status after which a program no longer counts as serving. Its slots stay in use for as long as its leases. */
 const SERVING_MS = 10_000;
+/** Longer than the interval of a program's heartbeats, and than its delay before a new stream. */
+const HEARING_MS = 5000;
 
 interface Program extends Pick<ProgramStatus, "stream" | "slots" | "queueSlots" | "used"> {
   readonly heardMs: number;
@@ -26,6 +28,12 @@ type Served = Pick<QueueInfo, "programs" | "slots" | "queueSlots">;
 export class QueuePrograms {
   readonly #queues = new Map<string, HomeQueue>();
   #sweptMs = 0;
+  #hearsUntilMs = -Infinity;
+
+  /** Called when this owner follows another one. A handler may outlast its attempt, and then only its program knows that it has a slot. */
+  awaitStatuses(nowMs: number): void {
+    this.#hearsUntilMs = nowMs + HEARING_MS;
+  }
 
   /** Takes a program's status. The program may use as many of its wanted slots as are free. */
   update(status: ProgramStatus, nowMs: number): ProgramAnswer {
@@ -47,7 +55,8 @@ export class QueuePrograms {
     if (!queue.hasCensus && census === undefined) return { kind: "needs-census" };
     if (!queue.hasCensus) addUnheard(programs, census!, nowMs);
     queue.hasCensus = true;
-    const free = limit - sum(Array.from(programs.values(), (each) => each.used));
+    const unused = limit - sum(Array.from(programs.values(), (each) => each.used));
+    const free = nowMs < this.#hearsUntilMs ? Math.min(unused, 0) : unused;
     own.used += Math.max(0, Math.min(wanted, free));
     return { kind: "limited", free };
   }

@@ -67,8 +67,9 @@ export class TaskQueues {
 
   /** Called when the partition takes up work. */
   resume(): void {
-    const { asks, local } = this.#host.state;
+    const { agents, asks, local } = this.#host.state;
     local.tasks = this;
+    if (agents.size > 0) this.programs.awaitStatuses(this.#host.clock.servedMs());
     for (const ask of asks.values()) {
       if (ask.task === undefined) continue;
       // The task is from before its agent became ephemeral, so the log lacks its later attempts.
