@@ -25,6 +25,7 @@ export async function onMessage(message, ctx) {
       progress.push(text);
       if (text === "throw") throw new Error("thrown");
       if (abortsAtProgress) stop.abort(new Error("aborted"));
+      if (text.startsWith("slow")) return ctx.task("progress-gate", "").then(() => progress.push(JSON.parse(text.slice(4))));
     };
     const more = watches ? { onProgress, signal: stop.signal } : {};
     try {
@@ -39,7 +40,7 @@ export async function onMessage(message, ctx) {
 }`;
 
 const PYTHON = `
-import asyncio
+import asyncio, json
 
 SECONDS = {"timeoutMs": "timeout", "attemptTimeoutMs": "attempt_timeout", "retryDelayMs": "retry_delay"}
 OTHERS = {"attemptsMax": "attempts_max", "idempotencyKey": "idempotency_key"}
@@ -57,12 +58,18 @@ async def handle(message, ctx):
     async def run(content):
         progress = []
 
+        async def slowly(text):
+            await ctx.task("progress-gate", "")
+            progress.append(json.loads(text[4:]))
+
         def on_progress(step):
             progress.append(step.text)
             if step.text == "throw":
                 raise ValueError("thrown")
             if order.get("abortsAtProgress"):
                 task.cancel()
+            if step.text.startswith("slow"):
+                return slowly(step.text)
 
         watcher = on_progress if order.get("watches") else None
         try:
@@ -269,6 +276,28 @@ export function testTasks(node: { readonly client: CaxtonClient }, agent: TaskAg
     const address = agent.address("watched");
     await until(async () => (await node.client.actors.getActor({ address })).waits.length === 0);
   });
+
+  test.for([
+    ["ends", 'slow"stored"', { result: "done", progress: ['slow"stored"', "stored"] }],
+    ["fails", "slow{", { code: "", progress: ["slow{"] }],
+  ] as const)(
+    "a task waits for a progress callback that %s after it",
+    async ([how, text, outcome]) => {
+      const queue = `slow-${how}`;
+      agent.serve(queue, async (task) => {
+        task.progress(text);
+        await until(async () => (await agent.queue("progress-gate")) !== undefined);
+        return "done";
+      });
+      await agent.send({ queue, watches: true });
+      await until(async () => (await agent.queue("progress-gate")) !== undefined);
+      await until(async () => (await agent.queue(queue))?.running === 0);
+      const gate = agent.serve("progress-gate", () => "");
+      expect(await agent.outcomes(queue)).toMatchObject([outcome]);
+      await gate.server.stop();
+      await until(async () => (await agent.queue("progress-gate")) === undefined);
+    },
+  );
 
   test.for([
     ["the agent's own abort", "stop", { abortsAtProgress: true }],

@@ -50,6 +50,7 @@ export function runTask(
 
   let watcher: number | undefined;
   let isOver = false;
+  let callback: unknown;
   const watch = async (): Promise<void> => {
     for (let seen = "0"; !isOver;) {
       const to = `${PROGRESS_ADDRESS}${task.number}-${seen}`;
@@ -57,16 +58,20 @@ export function runTask(
       watcher = number;
       // Whatever fails this ask also fails the task's.
       const progress = await reply.catch(() => undefined);
-      if (progress === undefined) return;
+      if (progress === undefined || isOver) return;
       seen = progress.headers[PROGRESS_HEADER]!;
-      await onProgress(progress);
+      await (callback = onProgress(progress));
     }
   };
   return new Promise<Message>((resolve, reject) => {
-    task.reply.then(resolve, reject);
+    // Otherwise a slow callback could overwrite what the handler does with the result, and its error would be lost.
+    const settle = (): void => {
+      isOver = true;
+      void Promise.resolve(callback).then(() => resolve(task.reply), reject);
+    };
+    task.reply.then(settle, settle);
     watch().catch(reject);
   }).finally(() => {
-    isOver = true;
     for (const number of [task.number, watcher]) if (number !== undefined) endAsk(handler, number);
   });
 }

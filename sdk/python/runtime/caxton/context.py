@@ -148,9 +148,7 @@ class Context:
         headers = tasks.headers_of(attempts_max, attempt_timeout, retry_delay, idempotency_key)
         options = {"content_type": content_type, "headers": headers}
         number, result = handlers.ask(self._handler, escaped(f"caxton/task/{queue}"), content, timeout, options)
-        if on_progress is not None:
-            tasks.watch(self._handler, number, result, on_progress)
-        return result
+        return result if on_progress is None else tasks.watch(self._handler, number, result, on_progress)
 
     @property
     def cancelled(self) -> bool:

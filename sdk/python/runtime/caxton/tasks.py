@@ -30,8 +30,13 @@ def _number_text(value: float | None, factor: int = 1) -> str:
     return "Infinity" if value is None or value == math.inf else str(float(value) * factor)
 
 
-def watch(handler: handlers.Handler, number: int, result: asyncio.Future, on_progress: Callable[[Message], object]) -> None:
-    """Passes on the progress of the task whose ask has this number, until `result` is done."""
+def watch(
+    handler: handlers.Handler, number: int, result: asyncio.Future, on_progress: Callable[[Message], object]
+) -> asyncio.Future:
+    """Passes on the progress of the task whose ask has this number. Returns a future like `result`, which waits for the callback.
+
+    Otherwise a slow callback could overwrite what the handler does with the result.
+    """
 
     async def follow() -> None:
         seen = "0"
@@ -56,4 +61,20 @@ def watch(handler: handlers.Handler, number: int, result: asyncio.Future, on_pro
     # Only the wait for progress ends with the task. A callback that has begun may finish.
     waiting: list[asyncio.Future] = []
     result.add_done_callback(lambda _: waiting and waiting[0].cancel())
-    handlers.loop.create_task(follow())
+    follower, outcome = handlers.loop.create_task(follow()), handlers.loop.create_future()
+
+    def settle(_: object) -> None:
+        if outcome.done() or not (result.done() and follower.done()):
+            return
+        errors = [each.exception() for each in (follower, result) if not each.cancelled()]
+        if (error := next((each for each in errors if each is not None), None)) is not None:
+            outcome.set_exception(error)
+        elif result.cancelled():
+            outcome.cancel()
+        else:
+            outcome.set_result(result.result())
+
+    for each in (follower, result):
+        each.add_done_callback(settle)
+    outcome.add_done_callback(lambda _: result.cancel())
+    return outcome
