@@ -17,7 +17,8 @@ Its exit code decides:
   ${REJECTING_EXIT_CODE}     the task fails without a retry, with the end of standard error as the reason
   other  the attempt fails, with the same reason. Death by a signal counts as an interruption
 
-The standard streams are sockets, so on Linux the command can't open /dev/stdin or /dev/stderr.
+Standard input is a deleted file in TMPDIR, so it is complete even if this program is killed.
+The other streams are sockets, so on Linux the command can't open /dev/stdout or /dev/stderr.
 The result is complete when standard output closes, so redirect the output of background processes.
 A cancellation stops the command's process group. So does the end of its attempt.
 A command that is stopped counts as interrupted, whatever its exit code.

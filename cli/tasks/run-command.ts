@@ -1,12 +1,14 @@
 /** Runs a command for one attempt at a task. command-rules.ts has the rules. */
 import { isUtf8 } from "node:buffer";
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
+import { closeSync } from "node:fs";
 import { setImmediate as nextTurn, setTimeout as delay } from "node:timers/promises";
 import { type Task, TaskInterruption, TaskRejection } from "../../sdk/client-ts/index.ts";
 import { MIB } from "../../src/base/quantities/units.ts";
 import { writeError } from "../terminal.ts";
 import { REJECTING_EXIT_CODE } from "./command-rules.ts";
+import { inputFileOf } from "./input-file.ts";
 import type { ProcessGroups } from "./process-groups.ts";
 
 /** The highest value of limits.messageBytesMax. The client library applies the node's own limit. */
@@ -40,16 +42,20 @@ export async function runCommand(
     CAXTON_TASK_CONTENT_TYPE: task.contentType,
   };
   // A group of its own also keeps the terminal's Ctrl-C from the command.
-  const child = spawn(file, args, { env, detached: true });
+  const input = inputFileOf(task.bytes);
+  let child: ChildProcess;
+  try {
+    child = spawn(file, args, { env, detached: true, stdio: [input, "pipe", "pipe"] });
+  } finally {
+    closeSync(input);
+  }
   if (child.pid === undefined) throw (await once(child, "error"))[0];
   groups.add(child.pid);
-  const { stdin, stdout, stderr } = child;
+  const [stdout, stderr] = [child.stdout!, child.stderr!];
   const stopped = Promise.withResolvers<Error>();
   const chunks: Buffer[] = [];
   let [bytes, reason] = [0, ""];
   task.signal.addEventListener("abort", () => stopped.resolve(task.signal.reason as Error));
-  // The command need not read its input.
-  stdin.on("error", () => undefined).end(task.bytes);
   stdout.on("data", (chunk: Buffer) => {
     bytes += chunk.length;
     if (bytes <= OUTPUT_BYTES_MAX) return void chunks.push(chunk);
@@ -75,7 +81,7 @@ export async function runCommand(
   const { exitCode, signalCode } = child;
   const why = reason.trim() === "" ? "" : `: ${reason.trim()}`;
   const groupEnded = groups.end(child.pid).then(() => {
-    for (const pipe of [stdin, stdout, stderr]) pipe.destroy();
+    for (const pipe of [stdout, stderr]) pipe.destroy();
   });
   // A command that was stopped has no result, even if it then exits with 0.
   if (exitCode === 0 && !(ended instanceof Error)) {

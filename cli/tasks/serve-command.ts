@@ -6,6 +6,7 @@ import { ensureError } from "../../src/base/errors.ts";
 import { EXIT } from "../../src/base/exit-codes.ts";
 import { many, note } from "../output.ts";
 import { UsageError } from "../usage-error.ts";
+import { inputFileOf } from "./input-file.ts";
 import { ProcessGroups } from "./process-groups.ts";
 import { type CommandLine, runCommand } from "./run-command.ts";
 
@@ -24,6 +25,8 @@ export async function serveCommand(
   { slots, queueSlots, lease, grace }: ServeFlags,
 ): Promise<void> {
   requireRunnable(command.file);
+  // Fails before the program uses up the attempts of tasks.
+  closeSync(inputFileOf(new Uint8Array()));
   const groups = new ProcessGroups(grace);
   let unrunnable: UsageError | undefined;
   let server: TaskServer;

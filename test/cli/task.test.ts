@@ -123,6 +123,28 @@ test("bytes pass unchanged in both directions", async () => {
     expect(sent.equals((await node.client.ask("default/bytes/one", sent)).bytes)).toBe(true);
 });
 
+test("a command has its whole input even if the program is killed", async () => {
+  // Leaves the process group, so that the watchdog does not kill it before it reads.
+  const reader = `const fs = require("fs");
+    process.on("SIGUSR2", () => { fs.writeFileSync("count", fs.readFileSync(0).length + "\\n"); process.exit(); });
+    fs.writeFileSync("reader", process.pid + "\\n");
+    setInterval(() => {}, 1000);`;
+  const start = `require("child_process").spawn(process.execPath, ["-e", process.argv[1]], { detached: true, stdio: [0] })`;
+  const program = serve("whole", [process.execPath, "-e", start, reader]);
+  await agent.send({ queue: "whole", bytes: 2_000_000, attemptsMax: 1 });
+  const pid = await pidIn("reader");
+  program.child.kill("SIGKILL");
+  await program.code;
+  process.kill(pid, "SIGUSR2");
+  expect(await pidIn("count")).toBe(2_000_000);
+});
+
+test("a program without a folder for inputs takes no task", async () => {
+  const program = serve("homeless", ["cat"], [], { TMPDIR: join(folder, "absent") });
+  expect(await program.code).toBe(2);
+  expect(program.log()).toContain("Set TMPDIR");
+});
+
 test("a cancellation kills a process group that ignores SIGTERM, and a stopped command has no result", async () => {
   serve("stopped", ["sh"], ["--grace", "1s"]);
   const stubborn = "trap '' TERM; sleep 600 & echo $! > stubborn; wait";
