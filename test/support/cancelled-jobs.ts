@@ -7,7 +7,7 @@ import type { CaxtonClient } from "../../sdk/client-ts/index.ts";
 import { WaitKind } from "../../src/gen/caxton/v1/actor.ts";
 import { CancelOutcome } from "../../src/gen/caxton/v1/message.ts";
 import { type KitNode, manifestOf } from "../web/kit-node.ts";
-import { FILES } from "./job-programs.ts";
+import { APPS, FILES } from "./job-programs.ts";
 import { until } from "./until.ts";
 
 export const CANCELLED = { code: "MESSAGE_CANCELLED" };
@@ -280,6 +280,21 @@ export function testCancellation(node: KitNode, jobs: Jobs): void {
     const failure = { ...CANCELLED, message: expect.stringContaining("AGENT_NOT_FOUND") as string };
     expect(await jobs.cancelled("generator generated")).toMatchObject(failure);
     expect(await jobs.deadLetters()).toContain(`${CANCELLED.code} generated`);
+  });
+
+  test("the error page of a web framework hides neither a cancellation nor a failed compensation", async () => {
+    const http = [{ path: "/{id}", key: "{id}", public: true, cancellable: true }];
+    await jobs.deploy("app", { http }, APPS[jobs.language]);
+    const statuses: number[] = [];
+    for (const agent of ["job", "absent"]) {
+      const [path, id] = [`app/${agent}`, "a-request-of-the-app"];
+      const response = node.fetch(path, { method: "POST", headers: { "caxton-request-id": id } });
+      await server.called(`hang/app-${agent}`);
+      await node.fetch(path, { method: "POST", headers: { "caxton-cancel-request": id } });
+      statuses.push((await response).status);
+      expect(await jobs.deadLetters("app")).toHaveLength(agent === "job" ? 0 : 1);
+    }
+    expect(statuses).toEqual([409, jobs.language === "python" ? 500 : 409]);
   });
 
   const verbs = ["shield", "saga", "release", "second"];

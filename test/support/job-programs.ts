@@ -2,6 +2,11 @@
 
 /** Like the SDKs of model providers, it retries each failed call, and ignores the name of the error. */
 const PACKAGE = `
+export const appOf = (route) => ({
+  async fetch(request, ctx) {
+    try { return await route(request, ctx); } catch { return new Response("Internal Server Error", { status: 500 }); }
+  },
+});
 export async function call(url, delayMs) {
   for (let attempt = 1; ; attempt++) {
     try { return await fetch(url); } catch (cause) {
@@ -83,6 +88,7 @@ export async function onMessage({ text, headers, bytes }, ctx) {
   if (verb === "handled") {
     const refund = (path) => fetch(url(path)).then(() => { if (path === "first") throw new Error("botched"); });
     await Promise.allSettled([fetch(url("hang"))]);
+    try { await ctx.shield(() => refund("first")); } catch {}
     try { await ctx.shield(() => refund("first")); } catch { await refund("second"); }
     await ctx.shield(() => refund("first")).catch(() => refund("second"));
     ctx.signal.throwIfAborted();
@@ -185,6 +191,10 @@ export async function onMessage({ text, headers, bytes }, ctx) {
       }
     };
     await Promise.all([step(), fetch(url("hang"))]);
+  }
+  if (verb === "any") {
+    const step = async () => { try { await fetch(url("hang")); } finally { await note("undone"); } };
+    await Promise.any([step(), step()]);
   }
   if (verb === "lender") {
     void new Promise((resolve) => (globalThis.lend = resolve)).then((job) => job());
@@ -591,6 +601,35 @@ async def handle(message, ctx):
 export const FILES = {
   typescript: { "index.ts": TYPESCRIPT, "node_modules/model/index.js": PACKAGE },
   python: { "agent.py": PYTHON },
+};
+
+/** Like Hono and Starlette, their frameworks answer an error with the status 500. The compensation asks the agent in the path. */
+export const APPS = {
+  typescript: {
+    "node_modules/model/index.js": PACKAGE,
+    "index.ts": `import { appOf } from "model";
+export default appOf(async (request, ctx) => {
+  try { await fetch(ctx.config("server") + "/hang/app-" + ctx.key); } finally { await ctx.ask("default/" + ctx.key + "/x", "notes"); }
+});`,
+  },
+  python: {
+    "agent.py": `import caxton
+
+async def app(scope, receive, send):
+    if scope["type"] != "http":
+        return
+    ctx = caxton.current_context()
+    try:
+        try:
+            await ctx.fetch(f"{ctx.config('server')}/hang/app-{ctx.key}")
+        finally:
+            await ctx.ask(f"default/{ctx.key}/x", "notes")
+    except Exception:
+        await send({"type": "http.response.start", "status": 500})
+        await send({"type": "http.response.body"})
+        raise
+`,
+  },
 };
 
 /** The bundler turns each `await` of this program into a `yield`. */

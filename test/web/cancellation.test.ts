@@ -76,6 +76,7 @@ test.for([
   ["a compensation that first waits until the steps have settled", "settled", 1, ["undone"]],
   ["a compensation that rethrows after another step was cancelled", "twice", 2, ["undone"]],
   ["a fallback that its signal stops", "fallback", 1, []],
+  ["a compensation in each branch of Promise.any", "any", 2, ["undone", "undone"]],
   ["an ask of a fallback that its signal stops", "backup", 1, []],
 ] as const)("%s leaves no dead letter", async ([, verb, calls, notes]) => {
   expect(await jobs.cancelled(`${verb} ${verb}`, "job", calls)).toMatchObject(CANCELLED);

@@ -58,8 +58,9 @@ export function thrown(error: unknown): unknown {
 }
 
 /** Called by a `catch` block that neither calls nor throws. */
-export function swallowed(): void {
+export function swallowed(caught?: unknown): void {
   enterInner(shieldOf(chain.owner));
+  if (isInTurn()) chainHandler().cancellation?.failures.delete(caught);
 }
 
 /** Begins shielded code, which may have caught an error. Returns undefined at the top level of the program. */

@@ -206,11 +206,8 @@ function settle(handler: Handler, outcome: Outcome): void {
   if (handler.outcome.kind !== "pending") return;
   const { cancellation } = handler;
   if (cancellation === undefined) conclude(handler, outcome);
-  else if (!ending.has(handler)) {
-    // A handler that returns has had the chance to handle the failures so far.
-    if (outcome.kind === "returned") cancellation.failures.clear();
+  else if (!ending.has(handler))
     ending.set(handler, outcome.kind === "failed" ? stopped(cancellation, outcome.error) : outcome);
-  }
 }
 
 function conclude(handler: Handler, outcome: Outcome): void {

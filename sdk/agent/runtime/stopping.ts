@@ -33,7 +33,7 @@ export class Stopping {
   readonly error: Cancellation;
   /** The handler's asks at the cancellation, and its pauses since then. A compensation may begin when one of them ends. */
   readonly waits: Set<object>;
-  /** The errors that have left the outermost shielded code, and that no `catch` has caught. */
+  /** The errors that have left the outermost shielded code, and that no `catch` of the author has caught. */
   readonly failures = new Set<unknown>();
   /** True if shielded code has ended because it awaited cancelled work. Its caller sees only the cancellation, so no `catch` handles this. */
   #isCutOff = false;
@@ -124,6 +124,13 @@ export class Stopping {
 
   /** Whether the error that the handler has thrown may come from its compensation. */
   isFailure(error: unknown): boolean {
+    // `Promise.any` rejects when its last branch has compensated.
+    if (
+      error instanceof AggregateError &&
+      error.errors.length > 0 &&
+      error.errors.every((one) => this.#isKnown(one))
+    )
+      return false;
     return this.hasCompensated && error !== this.error && error !== this.#stoppedBy;
   }
 }

@@ -119,13 +119,14 @@ export function shieldCleanups(
     add(start, ` ${RUNTIME_VARIABLE}.${name}(${SHIELD}, `);
     add(end, ")");
   };
-  for (const block of blocks) {
+  const nameError = (block: AnyNode): string => {
     const parameter = clauses.get(block)?.param;
-    let caught = parameter?.type === "Identifier" ? parameter.name : "";
-    if (parameter === null) {
-      caught = CAUGHT;
-      add(block.start, `(${CAUGHT}) `);
-    }
+    if (parameter !== null) return parameter?.type === "Identifier" ? parameter.name : "";
+    add(block.start, `(${CAUGHT}) `);
+    return CAUGHT;
+  };
+  for (const block of blocks) {
+    const caught = nameError(block);
     add(block.start + 1, `const ${SHIELD} = ${RUNTIME_VARIABLE}.enterShield(${caught}); try {`);
     const failed = `catch (error) { throw ${RUNTIME_VARIABLE}.failShield(${SHIELD}, error); }`;
     add(block.end - 1, `} ${failed} finally { ${RUNTIME_VARIABLE}.endShield(${SHIELD}); }`);
@@ -172,7 +173,8 @@ export function shieldCleanups(
       },
     });
   }
-  for (const { start } of swallowing) add(start + 1, `${RUNTIME_VARIABLE}.swallowed();`);
+  for (const block of swallowing)
+    add(block.start + 1, `${RUNTIME_VARIABLE}.swallowed(${nameError(block)});`);
   for (const [name, operands] of Object.entries({ shieldCallback: callbacks, rethrown, thrown })) {
     for (const { start, end } of operands) {
       add(start, `${RUNTIME_VARIABLE}.${name}((`);

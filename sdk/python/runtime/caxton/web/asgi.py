@@ -97,6 +97,7 @@ class _Exchange:
     def __init__(self, message: Message, ctx: Context) -> None:
         # None when the application has read all of it.
         self._unread: memoryview | None = memoryview(message.content)
+        self._handler = ctx._handler
         self._sender = Sender(ctx._handler)
 
     async def run(self, app: App, scope: Event) -> None:
@@ -107,7 +108,9 @@ class _Exchange:
                 await app(scope, self._receive, self._send)
             except Exception as error:
                 is_rejection = sender.status == _SERVER_ERROR and how_failed(error)[0] == REFUSED
-                if not sender.ended.is_set() or is_rejection or isinstance(error, MemoryError):
+                # In a cancelled handler, the error may be that of a compensation, which needs its dead letter.
+                must_fail = is_rejection or self._handler.is_cancelled or isinstance(error, MemoryError)
+                if not sender.ended.is_set() or must_fail:
                     raise
                 # The application has answered, with its page for errors or before a background task has failed.
                 _log.error("%s %s has raised an exception", scope["method"], scope["raw_path"].decode(), exc_info=error)
