@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"math"
 	"math/rand/v2"
 	"os"
@@ -128,8 +127,10 @@ type taskAttempt struct {
 	abort context.CancelCauseFunc
 	// renewed is the time of the task or of its newest renewal.
 	renewed time.Time
-	// progress is the newest progress, until it is written. final is set when the handler has ended.
+	// progress is the newest progress, until it is written on the present stream. final is set when the handler has ended.
 	progress, final *caxtonv1.TaskReport
+	// newestProgress is kept for the next stream, because a node may die before it has stored the progress.
+	newestProgress *caxtonv1.TaskReport
 	// writtenOn is the last stream on which final was written.
 	writtenOn *taskStream
 	// timeoutAt is zero without a limit.
@@ -249,7 +250,12 @@ func (q *queueServer) reopen(ctx context.Context, err error) error {
 	}
 	delay := min(reopenDelayMax, backoffFirst<<min(q.failures-1, 10))
 	q.stream = openTaskStream(ctx, q.channel, delay/2+rand.N(delay/2), q.lease/2)
-	maps.Copy(q.due, q.attempts)
+	for lease, attempt := range q.attempts {
+		if attempt.final.GetKind() != caxtonv1.TaskReportKind_TASK_REPORT_KIND_SUCCEEDED {
+			attempt.progress = attempt.newestProgress
+		}
+		q.due[lease] = attempt
+	}
 	return nil
 }
 
@@ -324,7 +330,7 @@ func (q *queueServer) keep(report *caxtonv1.TaskReport) {
 		return
 	}
 	if report.Kind == caxtonv1.TaskReportKind_TASK_REPORT_KIND_PROGRESS {
-		attempt.progress = report
+		attempt.progress, attempt.newestProgress = report, report
 	} else {
 		attempt.final = report
 	}

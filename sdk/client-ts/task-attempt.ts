@@ -66,8 +66,10 @@ export class TaskAttempt {
   confirmedMs: number;
   /** Set when the handler has ended. */
   final: TaskReport | undefined;
-  /** The newest progress, until it is written. */
+  /** The newest progress, until it is written on the present stream. */
   progress: TaskReport | undefined;
+  /** Kept for the next stream, because a node may die before it has stored the progress. */
+  newestProgress: TaskReport | undefined;
   readonly #timeoutAtMs: number;
   /** Reason for the lease's end. Set when a node first reports that end. */
   #ending: string | undefined;
@@ -173,6 +175,7 @@ function taskOf(message: TaskMessage, attempt: TaskAttempt, progressed: () => vo
       if (attempt.final !== undefined) return;
       const fields = { kind: TaskReportKind.PROGRESS, contentType: type, error: "" };
       attempt.progress = { ...fields, lease: attempt.lease, content: Buffer.from(bytes) };
+      attempt.newestProgress = attempt.progress;
       progressed();
     },
   });

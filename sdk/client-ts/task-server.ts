@@ -215,7 +215,11 @@ export class QueueServer implements TaskServer {
       this.#stream = stream;
       this.#heardMs = performance.now();
       this.#written.clear();
-      for (const attempt of this.#attempts.values()) this.#due.add(attempt);
+      for (const attempt of this.#attempts.values()) {
+        if (attempt.final?.kind !== TaskReportKind.SUCCEEDED)
+          attempt.progress = attempt.newestProgress;
+        this.#due.add(attempt);
+      }
       this.#offer.stream++;
       stream.write({
         ...this.#offer,

@@ -296,6 +296,32 @@ export const TASKS: Behaviours = {
       expect(node.requests.flatMap(({ reports }) => reports).length).toBeLessThan(150);
     }),
 
+  "writes the newest progress once on each new stream, unless the attempt has succeeded": (scene) =>
+    withStandIn(scene, LONG_LEASE_MS, async (node) => {
+      const written = (lease: string) =>
+        node.requests
+          .flatMap(({ reports }) => reports)
+          .filter((report) => report.lease === lease)
+          .map(({ kind, content }) => (kind === TaskReportKind.PROGRESS ? String(content) : kind));
+      const reported = () => vi.waitUntil(() => node.ended().length === 2, OFTEN);
+      node.write({
+        tasks: [taskOf("running", "hang"), taskOf("failed", "retry"), taskOf("succeeded", "flood")],
+      });
+      await vi.waitUntil(() => written("running").length > 0, OFTEN);
+      await reported();
+      for (const _ of range(2)) {
+        node.stream!.removeAllListeners("data").end();
+        node.requests.length = 0;
+        await reported();
+        expect(written("failed")).toEqual(["half", TaskReportKind.FAILED]);
+        expect(written("succeeded")).toEqual([TaskReportKind.SUCCEEDED]);
+        expect(written("running")).toEqual(["waiting"]);
+      }
+      node.write({ stop: ["running"] });
+      await vi.waitUntil(() => node.ended().includes("running"), OFTEN);
+      expect(written("running")).toEqual(["waiting", TaskReportKind.INTERRUPTED]);
+    }),
+
   "names a timeout as the reason, and does not warn of a cancelled task's result": (scene) =>
     withStandIn(scene, LONG_LEASE_MS, async (node, program) => {
       node.write({ tasks: [taskOf("slow", "hang", 1), taskOf("cancelled", "nothing")] });

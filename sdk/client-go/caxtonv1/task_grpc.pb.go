@@ -60,6 +60,8 @@ type TaskServiceClient interface {
 	//     is neither retryable nor one of the connection, and a new token does not help.
 	//  5. stops by setting `draining`. When all final reports are answered, it sends `done` and closes its side, and starts no
 	//     further task. If no node answers in time, it ends the stream without `done`.
+	//  6. keeps the newest progress of each attempt, because a node may die before it has stored it. It writes that progress
+	//     again on each new stream, once, and before the attempt's unanswered final report. A SUCCEEDED report needs none.
 	ServeTasks(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ServeTasksRequest, ServeTasksResponse], error)
 	// Lists the queues that have tasks or programs.
 	ListQueues(ctx context.Context, in *ListQueuesRequest, opts ...grpc.CallOption) (*ListQueuesResponse, error)
@@ -144,6 +146,8 @@ type TaskServiceServer interface {
 	//     is neither retryable nor one of the connection, and a new token does not help.
 	//  5. stops by setting `draining`. When all final reports are answered, it sends `done` and closes its side, and starts no
 	//     further task. If no node answers in time, it ends the stream without `done`.
+	//  6. keeps the newest progress of each attempt, because a node may die before it has stored it. It writes that progress
+	//     again on each new stream, once, and before the attempt's unanswered final report. A SUCCEEDED report needs none.
 	ServeTasks(grpc.BidiStreamingServer[ServeTasksRequest, ServeTasksResponse]) error
 	// Lists the queues that have tasks or programs.
 	ListQueues(context.Context, *ListQueuesRequest) (*ListQueuesResponse, error)

@@ -83,7 +83,9 @@ class Attempt:
         self.renewed = now
         """Time of the task or of its newest renewal."""
         self.progress: TaskReport | None = None
-        """The newest progress, until it is written."""
+        """The newest progress, until it is written on the present stream."""
+        self.newest_progress: TaskReport | None = None
+        """Kept for the next stream, because a node may die before it has stored the progress."""
         self.final: TaskReport | None = None
         timeout = offered.timeout_ms / 1000
         self._timeout_at = now + (max(timeout / 2, timeout - DELIVERY) or math.inf)

@@ -78,6 +78,9 @@ class Leases:
         """Returns the first request of a new stream."""
         self._heard, self._due = now, dict(self.attempts)
         self._written.clear()
+        for attempt in self.attempts.values():
+            if attempt.final is None or attempt.final.kind != TASK_REPORT_KIND_SUCCEEDED:
+                attempt.progress = attempt.newest_progress
         self._offer.stream += 1
         request = self._heartbeat()
         request.MergeFrom(self._offer)
@@ -116,7 +119,7 @@ class Leases:
         if attempt is None or attempt.final is not None:
             return
         if report.kind == TASK_REPORT_KIND_PROGRESS:
-            attempt.progress = report
+            attempt.progress = attempt.newest_progress = report
         else:
             attempt.final = report
         self._due[report.lease] = attempt

@@ -1464,6 +1464,8 @@ export const TaskServiceService = {
    *    is neither retryable nor one of the connection, and a new token does not help.
    * 5. stops by setting `draining`. When all final reports are answered, it sends `done` and closes its side, and starts no
    *    further task. If no node answers in time, it ends the stream without `done`.
+   * 6. keeps the newest progress of each attempt, because a node may die before it has stored it. It writes that progress
+   *    again on each new stream, once, and before the attempt's unanswered final report. A SUCCEEDED report needs none.
    */
   serveTasks: {
     path: "/caxton.v1.TaskService/ServeTasks" as const,
@@ -1528,6 +1530,8 @@ export interface TaskServiceServer extends UntypedServiceImplementation {
    *    is neither retryable nor one of the connection, and a new token does not help.
    * 5. stops by setting `draining`. When all final reports are answered, it sends `done` and closes its side, and starts no
    *    further task. If no node answers in time, it ends the stream without `done`.
+   * 6. keeps the newest progress of each attempt, because a node may die before it has stored it. It writes that progress
+   *    again on each new stream, once, and before the attempt's unanswered final report. A SUCCEEDED report needs none.
    */
   serveTasks: handleBidiStreamingCall<ServeTasksRequest, ServeTasksResponse>;
   /** Lists the queues that have tasks or programs. */
@@ -1568,6 +1572,8 @@ export interface TaskServiceClient extends Client {
    *    is neither retryable nor one of the connection, and a new token does not help.
    * 5. stops by setting `draining`. When all final reports are answered, it sends `done` and closes its side, and starts no
    *    further task. If no node answers in time, it ends the stream without `done`.
+   * 6. keeps the newest progress of each attempt, because a node may die before it has stored it. It writes that progress
+   *    again on each new stream, once, and before the attempt's unanswered final report. A SUCCEEDED report needs none.
    */
   serveTasks(): ClientDuplexStream<ServeTasksRequest, ServeTasksResponse>;
   serveTasks(options: Partial<CallOptions>): ClientDuplexStream<ServeTasksRequest, ServeTasksResponse>;

@@ -38,8 +38,11 @@ final class Leases {
     /** Time of the task or of its newest renewal. */
     private long renewedNs = arrivedNs;
 
-    /** The newest progress, until it is written. */
+    /** The newest progress, until it is written on the present stream. */
     private TaskReport progress;
+
+    /** Kept for the next stream, because a node may die before it has stored the progress. */
+    private TaskReport newestProgress;
 
     /** The final report, once the handler has ended. */
     private TaskReport end;
@@ -105,9 +108,14 @@ final class Leases {
     unstarted.add(lease);
   }
 
-  /** Called when a stream ends. The next one gets the unanswered final reports again. */
+  /** Called when a stream ends. The next one gets the progress and the final reports again. */
   void forgetWrites() {
-    attempts.values().forEach(attempt -> attempt.isWritten = false);
+    for (Attempt attempt : attempts.values()) {
+      attempt.isWritten = false;
+      if (!attempt.hasResult()) {
+        attempt.progress = attempt.newestProgress;
+      }
+    }
     due.addAll(attempts.values());
   }
 
@@ -140,6 +148,7 @@ final class Leases {
     }
     if (report.getKind() == TaskReportKind.TASK_REPORT_KIND_PROGRESS) {
       attempt.progress = report;
+      attempt.newestProgress = report;
     } else {
       attempt.end = report;
     }
