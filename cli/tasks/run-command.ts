@@ -41,10 +41,10 @@ export async function runCommand(
     CAXTON_TASK_SENDER: task.sender,
     CAXTON_TASK_CONTENT_TYPE: task.contentType,
   };
-  // A group of its own also keeps the terminal's Ctrl-C from the command.
   const input = inputFileOf(task.bytes);
   let child: ChildProcess;
   try {
+    // A group of its own also keeps the terminal's Ctrl-C from the command.
     child = spawn(file, args, { env, detached: true, stdio: [input, "pipe", "pipe"] });
   } finally {
     closeSync(input);

@@ -37,10 +37,10 @@ export async function serveCommand(
     } catch (error) {
       const { code, message } = ensureError(error) as NodeJS.ErrnoException;
       // Every further task would fail too.
-      if (code === "ENOENT" || code === "EACCES") {
+      if (error instanceof UsageError) unrunnable = error;
+      else if (code === "ENOENT" || code === "EACCES")
         unrunnable = new UsageError(`Can't run ${command.file} any more: ${message}`);
-        stop(false);
-      }
+      if (unrunnable !== undefined) stop(false);
       // The lines of standard error are in the log already.
       note(`attempt ${task.attempt} at ${task.idempotencyKey}: ${message.split(": ", 1)[0]!}`);
       throw error;

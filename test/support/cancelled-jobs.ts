@@ -286,15 +286,16 @@ export function testCancellation(node: KitNode, jobs: Jobs): void {
     const http = [{ path: "/{id}", key: "{id}", public: true, cancellable: true }];
     await jobs.deploy("app", { http }, APPS[jobs.language]);
     const statuses: number[] = [];
-    for (const agent of ["job", "absent"]) {
+    for (const [letters, agent] of ["job", "absent", "late"].entries()) {
       const [path, id] = [`app/${agent}`, "a-request-of-the-app"];
       const response = node.fetch(path, { method: "POST", headers: { "caxton-request-id": id } });
       await server.called(`hang/app-${agent}`);
       await node.fetch(path, { method: "POST", headers: { "caxton-cancel-request": id } });
       statuses.push((await response).status);
-      expect(await jobs.deadLetters("app")).toHaveLength(agent === "job" ? 0 : 1);
+      expect(await jobs.deadLetters("app")).toHaveLength(letters);
     }
-    expect(statuses).toEqual([409, jobs.language === "python" ? 500 : 409]);
+    const failed = jobs.language === "python" ? 500 : 409;
+    expect(statuses).toEqual([409, failed, failed]);
   });
 
   const verbs = ["shield", "saga", "release", "second"];

@@ -609,7 +609,12 @@ export const APPS = {
     "node_modules/model/index.js": PACKAGE,
     "index.ts": `import { appOf } from "model";
 export default appOf(async (request, ctx) => {
-  try { await fetch(ctx.config("server") + "/hang/app-" + ctx.key); } finally { await ctx.ask("default/" + ctx.key + "/x", "notes"); }
+  const work = fetch(ctx.config("server") + "/hang/app-" + ctx.key);
+  if (ctx.key === "late") {
+    await Promise.allSettled([work]);
+    throw new Error(await ctx.shield(() => ctx.ask("default/job/x", "notes")));
+  }
+  try { await work; } finally { await ctx.ask("default/" + ctx.key + "/x", "notes"); }
 });`,
   },
   python: {
@@ -627,7 +632,8 @@ async def app(scope, receive, send):
     except Exception:
         await send({"type": "http.response.start", "status": 500})
         await send({"type": "http.response.body"})
-        raise
+        if ctx.key != "late":
+            raise
 `,
   },
 };

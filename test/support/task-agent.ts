@@ -336,6 +336,7 @@ export function testTasks(node: { readonly client: CaxtonClient }, agent: TaskAg
     ["no attempt", { queue: "invalid", attemptsMax: 0 }, "attempts"],
     ["a negative delay", { queue: "invalid", retryDelayMs: -1 }, "delay"],
     ["an empty key", { queue: "invalid", idempotencyKey: "" }, "key"],
+    ["a boolean as its key", { queue: "invalid", idempotencyKey: false }, "key"],
     ["an object as its key", { queue: "invalid", idempotencyKey: { order: 7 } }, "key"],
   ] as const)("a task with %s is refused", async ([, order, text]) => {
     const [outcome] = (await node.client.ask(agent.address("invalid"), order)).json<Outcome[]>();

@@ -43,6 +43,8 @@ export class Stopping {
   stops = 0;
   /** True when shielded code has run, or its ask has failed. */
   hasCompensated = false;
+  /** The newest error that unshielded code has received. */
+  lastRejection: unknown;
   /** The last rejection before the compensation began: `error`, or a package's wrapper of it. */
   #stoppedBy: unknown;
   /** The other errors that unshielded code has received. Shielded code that rethrows one has not failed. */
@@ -54,7 +56,7 @@ export class Stopping {
   #stopsAtPause = 0;
 
   constructor(error: Cancellation, asks: Iterable<object>) {
-    this.error = this.#stoppedBy = error;
+    this.error = this.#stoppedBy = this.lastRejection = error;
     this.waits = new Set(asks);
     this.#pausesLeft = PAUSES_PER_ASK * Math.max(1, this.waits.size);
   }
@@ -94,6 +96,7 @@ export class Stopping {
     }
     if (!this.#ofShields.has(error)) remember(this.#rejections, error);
     if (!this.hasCompensated) this.#stoppedBy = error;
+    this.lastRejection = error;
   }
 
   /** Called when the outermost shielded code throws. */

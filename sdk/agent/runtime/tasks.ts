@@ -67,7 +67,10 @@ export function runTask(
     // Otherwise a slow callback could overwrite what the handler does with the result, and its error would be lost.
     const settle = (): void => {
       isOver = true;
-      void Promise.resolve(callback).then(() => resolve(task.reply), reject);
+      void Promise.resolve(signal?.aborted === true ? undefined : callback).then(
+        () => resolve(task.reply),
+        reject,
+      );
     };
     task.reply.then(settle, settle);
     watch().catch(reject);

@@ -21,7 +21,8 @@ def headers_of(
     }
     if idempotency_key is not None:
         # The default text of an object has its address, which is the same in other actors.
-        has_text = isinstance(idempotency_key, int) or type(idempotency_key).__str__ is not object.__str__
+        is_number = isinstance(idempotency_key, int) and not isinstance(idempotency_key, bool)
+        has_text = is_number or type(idempotency_key).__str__ is not object.__str__
         headers["caxton-idempotency-key"] = str(idempotency_key) if has_text else ""
     return headers
 

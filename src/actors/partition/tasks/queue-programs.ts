@@ -10,8 +10,10 @@ import type { ProgramAnswer, ProgramAttempts, ProgramStatus } from "./task-proto
 
 /** Time without a status after which a program no longer counts as serving. Its slots stay in use for as long as its leases. */
 const SERVING_MS = 10_000;
-/** Longer than the interval of a program's heartbeats, and than its delay before a new stream. */
+/** Longer than the interval of a program's heartbeats, and than its delay after a broken stream. */
 const HEARING_MS = 5000;
+/** A node listens only when all its partitions are open, so the hearing begins with the first status, unless that comes this late. */
+const HEARING_START_MS_MAX = 60_000;
 
 interface Program extends Pick<ProgramStatus, "stream" | "slots" | "queueSlots" | "used"> {
   readonly heardMs: number;
@@ -28,16 +30,19 @@ type Served = Pick<QueueInfo, "programs" | "slots" | "queueSlots">;
 export class QueuePrograms {
   readonly #queues = new Map<string, HomeQueue>();
   #sweptMs = 0;
-  #hearsUntilMs = -Infinity;
+  #followedMs = -Infinity;
+  #hearsUntilMs: number | undefined;
 
   /** Called when this owner follows another one. A handler may outlast its attempt, and then only its program knows that it has a slot. */
   awaitStatuses(nowMs: number): void {
-    this.#hearsUntilMs = nowMs + HEARING_MS;
+    this.#followedMs = nowMs;
   }
 
   /** Takes a program's status. The program may use as many of its wanted slots as are free. */
   update(status: ProgramStatus, nowMs: number): ProgramAnswer {
     if (nowMs - this.#sweptMs > SERVING_MS) this.#sweep(nowMs);
+    this.#hearsUntilMs ??=
+      nowMs - this.#followedMs < HEARING_START_MS_MAX ? nowMs + HEARING_MS : -Infinity;
     const { program: name, stream, slots, queueSlots, used, wanted, leftMs, census } = status;
     const queue = this.#queues.getOrInsertComputed(status.queue, () => ({
       programs: new Map(),

@@ -132,6 +132,8 @@ export class TaskAttempts {
     const base64 = asBuffer(content).toString("base64");
     this.#host.frames.whenSpace(SMALL_ENTRY_BYTES + base64.length, () => {
       if (!queue.running.has(queued)) return;
+      // A program writes its newest progress again on each new stream.
+      if (task.progress?.base64 === base64 && task.progress.contentType === contentType) return;
       const progress = { number: (task.progress?.number ?? 0) + 1, contentType, base64 };
       this.#tasks.write({ kind: "task-progress", ...namesOf(queue, [queued]), progress });
       this.#tasks.watched(ask);

@@ -114,6 +114,8 @@ class _Exchange:
                     raise
                 # The application has answered, with its page for errors or before a background task has failed.
                 _log.error("%s %s has raised an exception", scope["method"], scope["raw_path"].decode(), exc_info=error)
+            if self._handler.is_cancelled and (sender.status or 0) >= _SERVER_ERROR:
+                raise RuntimeError(f"the app has answered with the status {sender.status}")
             if not sender.ended.is_set():
                 raise RuntimeError("the app has returned before the end of its response")
 
