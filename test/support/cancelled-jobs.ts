@@ -171,6 +171,8 @@ export function testCancellation(node: KitNode, jobs: Jobs): void {
   test.for([
     ["both", [200, 200], undefined],
     ["partial", [200, 200], undefined],
+    // In Python, the first branch is the body of a TaskGroup.
+    ["body", [200, 200], undefined],
     ["first", [400, 200], "botched gate-a"],
     ["last", [200, 400], "botched gate-b"],
     ["each", [400, 400], "botched gate-a"],

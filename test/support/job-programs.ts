@@ -196,6 +196,10 @@ export async function onMessage({ text, headers, bytes }, ctx) {
     const step = async () => { try { await fetch(url("hang")); } finally { await note("undone"); } };
     await Promise.any([step(), step()]);
   }
+  if (verb === "replaced") {
+    const book = async () => { try { await fetch(url("hang")); } finally { await ctx.ask("default/absent/x", ""); } };
+    try { await book(); } catch { ctx.signal.throwIfAborted(); }
+  }
   if (verb === "lender") {
     void new Promise((resolve) => (globalThis.lend = resolve)).then((job) => job());
     await fetch(url("hang"));
@@ -364,6 +368,10 @@ async def handle(message, ctx):
                 await note(path)
                 raise
         try:
+            if argument == "body":
+                async with asyncio.TaskGroup() as group:
+                    group.create_task(book("gate-b"))
+                    await book("gate-a")
             await asyncio.gather(book("gate-a"), book("gate-b"))
         except asyncio.CancelledError:
             if argument != "partial":

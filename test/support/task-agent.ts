@@ -337,6 +337,7 @@ export function testTasks(node: { readonly client: CaxtonClient }, agent: TaskAg
     ["a negative delay", { queue: "invalid", retryDelayMs: -1 }, "delay"],
     ["an empty key", { queue: "invalid", idempotencyKey: "" }, "key"],
     ["a boolean as its key", { queue: "invalid", idempotencyKey: false }, "key"],
+    ["half an emoji in its key", { queue: "invalid", idempotencyKey: "a\ud83d" }, "key"],
     ["an object as its key", { queue: "invalid", idempotencyKey: { order: 7 } }, "key"],
   ] as const)("a task with %s is refused", async ([, order, text]) => {
     const [outcome] = (await node.client.ask(agent.address("invalid"), order)).json<Outcome[]>();

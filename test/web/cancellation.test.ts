@@ -84,9 +84,12 @@ test.for([
   expect(await jobs.deadLetters()).not.toContain(`${CANCELLED.code} ${verb}`);
 });
 
-test("the dead letter of a failed disposer has its error", async () => {
+test.for([
+  ["a failed disposer", "dispose"],
+  ["a compensation whose error a fallback replaces by the cancellation", "replaced"],
+])("the dead letter of %s has its error", async ([, verb]) => {
   const message = expect.stringContaining("AGENT_NOT_FOUND") as string;
-  expect(await jobs.cancelled("dispose dispose")).toMatchObject({ ...CANCELLED, message });
+  expect(await jobs.cancelled(`${verb} ${verb}`)).toMatchObject({ ...CANCELLED, message });
 });
 
 test("`bytes` of a message is its content", async () => {

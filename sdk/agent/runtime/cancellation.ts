@@ -70,7 +70,7 @@ export function enterShield(caught?: unknown): Shield | undefined {
   const around = shieldOf(chain.owner);
   const caughtRejection = caught !== undefined && enterInner(around);
   const isEarlier = shielded.cancellation === undefined;
-  const shield = {
+  const shield: Shield = {
     shielded,
     outer: chain.owner,
     caughtRejection,
@@ -78,7 +78,7 @@ export function enterShield(caught?: unknown): Shield | undefined {
     hasSeenRejection: around?.hasSeenRejection,
   };
   shielded.shields = (shielded.shields ?? 0) + 1;
-  shielded.cancellation?.failures.delete(caught);
+  if (shielded.cancellation?.failures.delete(caught) === true) shield.caughtFailure = [caught];
   forgetLate(caught);
   runFor(shield);
   return shield;

@@ -25,6 +25,8 @@ export interface ShieldedRun {
   last?: "continued" | "threw" | "rejected";
   /** Whether `last` has ever been `rejected`. The code may have stored that error, as a loop of retries does. */
   hasSeenRejection?: boolean | undefined;
+  /** Has the failure of a compensation that the code has caught. */
+  caughtFailure?: readonly [unknown];
   /** Whether the code began before the cancellation. */
   readonly isEarlier: boolean;
 }
@@ -103,6 +105,8 @@ export class Stopping {
   threw(run: ShieldedRun, error: unknown): void {
     remember(this.#ofShields, error);
     const isKnown = this.#isKnown(error);
+    // The code has not handled that failure, but replaced it by the cancellation.
+    if (isKnown && run.caughtFailure !== undefined) this.failures.add(run.caughtFailure[0]);
     if (isKnown && run.last !== "rejected") return;
     if (!isKnown || !wrapsCode(error, CANCELLED_CODE)) this.failures.add(error);
     else if (!this.#isStoppedBySignal(run)) this.#isCutOff = true;

@@ -13,9 +13,10 @@ import { ask, endAsk, type Handler, SHIELDED } from "./handlers.ts";
 
 const RULES = Object.keys(TASK_HEADERS) as (keyof typeof TASK_HEADERS)[];
 
-/** Other values share their text with unrelated work: `null`, objects, and rounded numbers. The node refuses an empty key. */
+/** Other values share their text with unrelated work: `null`, objects, rounded numbers and lone surrogates. The node refuses an empty key. */
 function isKey(value: unknown): boolean {
-  return typeof value === "string" || typeof value === "bigint" || Number.isSafeInteger(value);
+  if (typeof value === "string") return value.isWellFormed();
+  return typeof value === "bigint" || Number.isSafeInteger(value);
 }
 
 /** Returns undefined for most tasks, because even empty options are costly to encode in the interpreter. */

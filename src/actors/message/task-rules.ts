@@ -49,7 +49,7 @@ export function taskRefusal(queue: string, options: TaskRules): string | undefin
   if (!(retryDelayMs >= 0 && retryDelayMs < Infinity))
     return "the retry delay must be finite and not negative";
   if (key !== undefined && (key === "" || key.length > KEY_LENGTH_MAX))
-    return `the idempotency key must be an exact integer, or a string of 1 to ${KEY_LENGTH_MAX} characters`;
+    return `the idempotency key must be an exact integer, or a well-formed string of 1 to ${KEY_LENGTH_MAX} characters`;
   return undefined;
 }
 

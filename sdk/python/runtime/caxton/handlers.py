@@ -333,6 +333,10 @@ def _tasks_of(handler: Handler) -> list[asyncio.Task]:
     return sorted(tasks, key=lambda task: (task is not handler.task, len(task.get_name()), task.get_name()))
 
 
+def is_cancelled() -> bool:
+    return (handler := _running.get(None)) is not None and handler.is_cancelled
+
+
 def is_stopping() -> bool:
     """Whether the running code's handler is cancelled, and its tasks are not yet."""
     return _running.get(None) in _to_stop

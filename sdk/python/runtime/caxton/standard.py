@@ -132,6 +132,7 @@ def install():
     asyncio.shield = shields.shield
     asyncio.TaskGroup.create_task = task_groups.create_task
     asyncio.TaskGroup.__aexit__ = task_groups.exit_group
+    asyncio.TaskGroup._abort = task_groups.abort
     sys.stdout = _output(_INFO)
     sys.stderr = _output(_ERROR)
     logging.basicConfig(level=logging.DEBUG, handlers=[_Handler()])

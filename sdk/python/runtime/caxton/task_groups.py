@@ -1,12 +1,14 @@
-"""Keeps a TaskGroup from ending normally when its handler's cancellation has cut one of its tasks short.
+"""Adapts TaskGroup to the cancellation of its handler.
 
-While shielded code waits, a cancellation reaches only the futures of other code. A group ignores a task that ends that way.
+While shielded code waits, a cancellation reaches only the futures of other code. A group ignores a task that ends that way, and
+would end normally. So its tasks may also be compensating already when the group cancels them.
 """
 
 import asyncio
 from typing import Any
 
-from .handlers import is_stopping
+from .handlers import is_cancelled, is_stopping
+from .shields import waits_in_cleanup
 
 _create_task = asyncio.TaskGroup.create_task
 _exit = asyncio.TaskGroup.__aexit__
@@ -20,6 +22,13 @@ def create_task(group: asyncio.TaskGroup, *arguments: Any, **options: Any) -> as
     task = _create_task(group, *arguments, **options)
     task.add_done_callback(note)
     return task
+
+
+def abort(group: Any) -> None:
+    group._aborting = True
+    for task in group._tasks:
+        if not (is_cancelled() and waits_in_cleanup(task)):
+            task.cancel()
 
 
 async def exit_group(group: asyncio.TaskGroup, kind: Any, error: Any, traceback: Any) -> None:

@@ -20,11 +20,15 @@ def headers_of(
         "caxton-retry-delay-ms": _number_text(retry_delay, 1000),
     }
     if idempotency_key is not None:
-        # The default text of an object has its address, which is the same in other actors.
-        is_number = isinstance(idempotency_key, int) and not isinstance(idempotency_key, bool)
-        has_text = is_number or type(idempotency_key).__str__ is not object.__str__
-        headers["caxton-idempotency-key"] = str(idempotency_key) if has_text else ""
+        headers["caxton-idempotency-key"] = str(idempotency_key) if _is_key(idempotency_key) else ""
     return headers
+
+
+def _is_key(value: object) -> bool:
+    """Other values share their text with unrelated work: the default text of an object, booleans and lone surrogates."""
+    if isinstance(value, int):
+        return not isinstance(value, bool)
+    return type(value).__str__ is not object.__str__ and not any("\ud800" <= each <= "\udfff" for each in str(value))
 
 
 def _number_text(value: float | None, factor: int = 1) -> str:
