@@ -33,7 +33,8 @@ const INCARNATION = 0xc0ffee;
 const MEND_EVERY_MS = 150;
 /** Limits for completing all work, in virtual time and in steps. */
 const PROGRESS_MS = 600_000;
-const STEPS_MAX = 800_000;
+/** An idle cluster of five takes 900,000 steps for the five minutes that a rollback waits for a handler. */
+const STEPS_MAX = 1_500_000;
 
 export class World {
   readonly coverage = new Coverage();
