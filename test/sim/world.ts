@@ -256,7 +256,8 @@ export class World {
       if (this.failure === undefined) return true;
       throw this.failure;
     } catch (error) {
-      const isNoticed = error instanceof CaxtonError && error.code === "STORAGE_CORRUPT";
+      const isNoticed =
+        error instanceof CaxtonError && /^(STORAGE_CORRUPT|ACTOR_UNREADABLE)$/.test(error.code);
       if (!isNoticed || !this.log.hasLostTail) throw error;
       this.coverage.hit("lost tail noticed");
       return false;
