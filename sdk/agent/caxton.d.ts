@@ -72,7 +72,7 @@ declare module "caxton" {
     /** Replaces the key that the program gets in each attempt. By default, each task has a key of its own. */
     readonly idempotencyKey?: string | number | undefined;
     readonly contentType?: string | undefined;
-    /** Gets the program's newest progress. Some may be skipped. The task settles only after a running callback. If it throws, the task is cancelled and rejects with that error. */
+    /** Gets the program's newest progress. Some may be skipped. The task settles after a running callback, unless `signal` has ended it. If it throws, the task is cancelled and rejects with that error. */
     readonly onProgress?: ((progress: Message) => unknown) | undefined;
   }
 

@@ -58,6 +58,10 @@ export class SimBlobs {
     return blob.content;
   }
 
+  isMissingSince(sha256: string, atMs: number): boolean {
+    return (this.blobs.get(sha256)?.deletedAtMs ?? 0) <= atMs;
+  }
+
   list(): string[] {
     return [...this.blobs].flatMap(([sha256, { deletedAtMs }]) =>
       deletedAtMs === Infinity ? [sha256] : [],

@@ -61,6 +61,7 @@ export class SimLog {
   private pending = new Set<Append>();
   /** True after the first phase of a run, when there are no more faults. */
   private healed = false;
+  private tailLostAtMs = -Infinity;
   private stalledUntilMs = 0;
   private leaderlessUntilMs = 0;
   /** Number of times that the servers have lost the requests in flight. */
@@ -102,6 +103,7 @@ export class SimLog {
     const endMs = (): number => timeline.nowMs - random.nextFloat() ** 2 * TAIL_MS_MAX;
     this.pending.clear();
     this.generation++;
+    this.tailLostAtMs = timeline.nowMs;
     for (let stream = 0; stream < swarm.streams; stream++) {
       const [atMs, undoesTrims] = [endMs(), random.chance(0.5)];
       for (let p = stream; p < swarm.partitions; p += swarm.streams) {
@@ -109,6 +111,12 @@ export class SimLog {
       }
     }
     if (random.chance(0.5)) this.blobs.undoSince(endMs());
+  }
+
+  /** Whether the error is about a blob that was missing right after the newest loss of a tail. */
+  hasLostBlobOf({ message }: Error): boolean {
+    const [, sha256] = /of blob (\w+)/.exec(message) ?? [];
+    return sha256 !== undefined && this.blobs.isMissingSince(sha256, this.tailLostAtMs);
   }
 
   get hasLostTail(): boolean {

@@ -257,7 +257,8 @@ export class World {
       throw this.failure;
     } catch (error) {
       const isNoticed =
-        error instanceof CaxtonError && /^(STORAGE_CORRUPT|ACTOR_UNREADABLE)$/.test(error.code);
+        error instanceof CaxtonError &&
+        (error.code === "STORAGE_CORRUPT" || this.log.hasLostBlobOf(error));
       if (!isNoticed || !this.log.hasLostTail) throw error;
       this.coverage.hit("lost tail noticed");
       return false;

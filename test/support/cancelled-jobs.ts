@@ -296,6 +296,9 @@ export function testCancellation(node: KitNode, jobs: Jobs): void {
       statuses.push((await response).status);
       expect(await jobs.deadLetters("app")).toHaveLength(letters);
     }
+    const request = { namespace: "default", agent: "app" };
+    const { deadLetters } = await node.client.deadLetters.listDeadLetters(request);
+    expect(deadLetters.filter(({ reason }) => reason.includes("AGENT_NOT_FOUND"))).toHaveLength(1);
     const failed = jobs.language === "python" ? 500 : 409;
     expect(statuses).toEqual([409, failed, failed]);
   });

@@ -46,7 +46,7 @@ export class Stopping {
   /** True when shielded code has run, or its ask has failed. */
   hasCompensated = false;
   /** The newest error that unshielded code has received. */
-  lastRejection: unknown;
+  #lastRejection: unknown;
   /** The last rejection before the compensation began: `error`, or a package's wrapper of it. */
   #stoppedBy: unknown;
   /** The other errors that unshielded code has received. Shielded code that rethrows one has not failed. */
@@ -58,7 +58,7 @@ export class Stopping {
   #stopsAtPause = 0;
 
   constructor(error: Cancellation, asks: Iterable<object>) {
-    this.error = this.#stoppedBy = this.lastRejection = error;
+    this.error = this.#stoppedBy = this.#lastRejection = error;
     this.waits = new Set(asks);
     this.#pausesLeft = PAUSES_PER_ASK * Math.max(1, this.waits.size);
   }
@@ -98,7 +98,7 @@ export class Stopping {
     }
     if (!this.#ofShields.has(error)) remember(this.#rejections, error);
     if (!this.hasCompensated) this.#stoppedBy = error;
-    this.lastRejection = error;
+    this.#lastRejection = error;
   }
 
   /** Called when the outermost shielded code throws. */
@@ -119,6 +119,11 @@ export class Stopping {
 
   #isKnown(error: unknown): boolean {
     return error === this.error || this.#rejections.has(error);
+  }
+
+  /** The error that has led to a framework's error page. */
+  get caughtByFramework(): unknown {
+    return wrapsCode(this.#lastRejection, CANCELLED_CODE) ? this.error : this.#lastRejection;
   }
 
   /** Returns the failures that have not been reported yet, and forgets them. */

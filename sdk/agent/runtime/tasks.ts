@@ -50,7 +50,7 @@ export function runTask(
   if (onProgress === undefined) return task.reply;
 
   let watcher: number | undefined;
-  let isOver = false;
+  let isOver = false as boolean;
   let callback: unknown;
   const watch = async (): Promise<void> => {
     for (let seen = "0"; !isOver;) {

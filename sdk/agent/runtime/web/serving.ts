@@ -86,7 +86,7 @@ function withBase(location: string, { message }: Handler): string {
 function checked(value: unknown, handler: Handler): unknown {
   // Frameworks such as Hono turn each error into such a status, also the cancellation and the failure of a compensation.
   if (handler.cancellation !== undefined && value instanceof Response && value.status >= 500)
-    throw handler.cancellation.lastRejection;
+    throw handler.cancellation.caughtByFramework;
   if (value instanceof Response || handler.replied || handler.sending !== undefined) return value;
   throw new TypeError(`fetch must return a Response, not ${value === null ? value : typeof value}`);
 }

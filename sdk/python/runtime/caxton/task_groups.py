@@ -1,14 +1,14 @@
 """Adapts TaskGroup to the cancellation of its handler.
 
 While shielded code waits, a cancellation reaches only the futures of other code. A group ignores a task that ends that way, and
-would end normally. So its tasks may also be compensating already when the group cancels them.
+would end normally. Its tasks may also be compensating when it cancels them.
 """
 
 import asyncio
 from typing import Any
 
 from .handlers import is_cancelled, is_stopping
-from .shields import waits_in_cleanup
+from .shields import is_shielded, waits_in_cleanup
 
 _create_task = asyncio.TaskGroup.create_task
 _exit = asyncio.TaskGroup.__aexit__
@@ -19,6 +19,7 @@ def create_task(group: asyncio.TaskGroup, *arguments: Any, **options: Any) -> as
         if task.cancelled() and task.cancelling() == 0 and is_stopping():
             vars(group)["_is_cut_short"] = True
 
+    vars(group).setdefault("_is_shielded", is_shielded())
     task = _create_task(group, *arguments, **options)
     task.add_done_callback(note)
     return task
@@ -27,7 +28,8 @@ def create_task(group: asyncio.TaskGroup, *arguments: Any, **options: Any) -> as
 def abort(group: Any) -> None:
     group._aborting = True
     for task in group._tasks:
-        if not (is_cancelled() and waits_in_cleanup(task)):
+        # The group of a compensation keeps its usual meaning, such as at a timeout.
+        if group._is_shielded or not (is_cancelled() and waits_in_cleanup(task)):
             task.cancel()
 
 
