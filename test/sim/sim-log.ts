@@ -6,6 +6,7 @@
  * 2. An append with an expected sequence is written only if the expected sequence is the next one.
  * 3. Without a leader nothing is written, and the outcome of appends in flight is unknown.
  */
+import { CaxtonError } from "../../src/base/errors.ts";
 import type { SeededRandom } from "../../src/base/random.ts";
 import { readFrameHeader } from "../../src/storage/frame-codec.ts";
 import type { AppendOutcome } from "../../src/storage/index.ts";
@@ -113,10 +114,11 @@ export class SimLog {
     if (random.chance(0.5)) this.blobs.undoSince(endMs());
   }
 
-  /** Whether the error is about a blob that was missing right after the newest loss of a tail. */
-  hasLostBlobOf({ message }: Error): boolean {
-    const [, sha256] = /of blob (\w+)/.exec(message) ?? [];
-    return sha256 !== undefined && this.blobs.isMissingSince(sha256, this.tailLostAtMs);
+  /** Reads a blob for the checks. If a power loss has taken it, the run ends like one whose node has noticed a lost tail. */
+  referencedBlob(sha256: string): Buffer | undefined {
+    if (this.blobs.isMissingSince(sha256, this.tailLostAtMs))
+      throw new CaxtonError("STORAGE_CORRUPT", `The blob ${sha256} was lost with a tail.`);
+    return this.blobs.get(sha256, "leader");
   }
 
   get hasLostTail(): boolean {

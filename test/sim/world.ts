@@ -66,7 +66,7 @@ export class World {
       return { swarm, timeline, coverage, random: fork(seed, purpose) };
     };
     const at = (partition: number): SimNode | undefined => this.cluster.at(partition);
-    const blob = (sha256: string) => this.log.blobs.get(sha256, "leader");
+    const blob = (sha256: string) => this.log.referencedBlob(sha256);
     const actorsIn = (state: PartitionState) => [...state.actors, ...copiesOfSleepers(state, blob)];
     this.operator = new Operator({ ...parts("operator"), at, actorsIn });
     const { retried, revisions } = this.operator;
@@ -256,9 +256,7 @@ export class World {
       if (this.failure === undefined) return true;
       throw this.failure;
     } catch (error) {
-      const isNoticed =
-        error instanceof CaxtonError &&
-        (error.code === "STORAGE_CORRUPT" || this.log.hasLostBlobOf(error));
+      const isNoticed = error instanceof CaxtonError && error.code === "STORAGE_CORRUPT";
       if (!isNoticed || !this.log.hasLostTail) throw error;
       this.coverage.hit("lost tail noticed");
       return false;
