@@ -148,7 +148,13 @@ async function tryMutant({ name, project, file, test }: Mutant, fileMs: number):
 
 /** Returns the arguments of vitest that select tests by their full names. */
 function only(tests: readonly string[]): string[] {
-  const patterns = tests.map((test) => test.replace(/[.*+?^${}()|[\]\\]/g, "\\$&"));
+  // vitest matches names whose parts are joined with " > ", but reports them joined with a space.
+  const patterns = tests.map((test) =>
+    test
+      .split(" ")
+      .map((word) => RegExp.escape(word))
+      .join("(?: >)? "),
+  );
   return ["-t", `^(${patterns.join("|")})$`];
 }
 

@@ -17,7 +17,7 @@ export function makeNpmPackages(release: Release): void {
   const embedded = {
     name: "@caxton/embedded",
     description: "A Caxton node that belongs to a Node.js program",
-    engines: { node: ">=20.11" },
+    engines: { node: ">=26" },
     exports: { types: "./types/sdk/embedded/index.d.ts", default: "./lib/embedded.js" },
     // sdk/embedded/node.sh says why. Yarn needs no such file, and would run one in `bin` as JavaScript.
     directories: { bin: "shims" },
@@ -30,7 +30,7 @@ function addLibrary(folder: string): void {
   buildSync({
     entryPoints: [join(REPOSITORY, "sdk/embedded/index.ts")],
     outfile: join(folder, "lib/embedded.js"),
-    ...{ bundle: true, format: "esm", platform: "node", target: "node20", packages: "external" },
+    ...{ bundle: true, format: "esm", platform: "node", target: "node26", packages: "external" },
     logLevel: "error",
   });
   run([

@@ -205,7 +205,7 @@ function membersOf(error: unknown): unknown[] {
 
 function partsOf(error: unknown): unknown[] {
   if (!(error instanceof Error)) return [];
-  // `using` throws a SuppressedError if a disposal fails too. Not every Node.js has the class.
+  // `using` throws a SuppressedError if a disposal fails too. Compilers make their own class for it.
   const pair = "suppressed" in error && "error" in error ? [error.error, error.suppressed] : [];
   return [error.cause, ...membersOf(error), ...pair].filter((part) => part !== undefined);
 }

@@ -16,30 +16,28 @@ export function serverCommand(): Command {
   const command = createProgram("caxton server").description(
     "Start a node and run it until it gets SIGTERM or SIGINT.",
   );
-  return (
-    withConfig(
-      command,
-      "configuration file, YAML; docs/reference/configuration.md lists the settings",
+  return withConfig(
+    command,
+    "configuration file, YAML; docs/reference/configuration.md lists the settings",
+  )
+    .addOption(
+      new Option(
+        "--storage <engine>",
+        "storage engine; same as --set storage.engine=<engine>",
+      ).choices(["embedded", "jetstream"]),
     )
-      .addOption(
-        new Option(
-          "--storage <engine>",
-          "storage engine; same as --set storage.engine=<engine>",
-        ).choices(["embedded", "jetstream"]),
-      )
-      .option(
-        "--insecure",
-        "allow other machines to connect without TLS, and without a token if there is none",
-      )
-      .option(
-        "--ports-file <file>",
-        "write the open ports to this file as JSON when the node is ready",
-      )
-      .option("--stop-on-eof", "stop when standard input ends, together with the parent process")
-      // Passed by deploy/container/caxton.sh.
-      .addOption(new Option("--in-container").hideHelp())
-      // Accepts --daemon only to refuse it with an explanation.
-      .addOption(new Option("--daemon").hideHelp())
-      .version(VERSION)
-  );
+    .option(
+      "--insecure",
+      "allow other machines to connect without TLS, and without a token if there is none",
+    )
+    .option(
+      "--ports-file <file>",
+      "write the open ports to this file as JSON when the node is ready",
+    )
+    .option("--stop-on-eof", "stop when standard input ends, together with the parent process")
+    // Passed by deploy/container/caxton.sh.
+    .addOption(new Option("--in-container").hideHelp())
+    // Accepts --daemon only to refuse it with an explanation.
+    .addOption(new Option("--daemon").hideHelp())
+    .version(VERSION);
 }

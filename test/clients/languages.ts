@@ -41,9 +41,9 @@ const ALL: readonly Language[] = [
   {
     name: "typescript",
     library: "ts",
-    driver: ["node_modules/.bin/node", "main.js"],
-    example: ["example.mjs", ["node_modules/.bin/node", "example.mjs"]],
-    taskExample: ["node_modules/.bin/node", "shout.mjs"],
+    driver: [process.execPath, "main.js"],
+    example: ["example.mjs", [process.execPath, "example.mjs"]],
+    taskExample: [process.execPath, "shout.mjs"],
   },
   {
     name: "python",

@@ -52,7 +52,7 @@ test("three empty nodes wait for a recovery from one of the other two, which kee
     machines.options.set(id, { directory: temporaryFolder(), logged });
   const replaced = machines.start("c", "d", "e");
   await expect.poll(() => log.join(), PATIENTLY).toContain("run 'caxton cluster recover'");
-  await expect.poll(status, PATIENTLY).toMatchObject({ storageUnavailable: true });
+  await expect.poll(() => status(), PATIENTLY).toMatchObject({ storageUnavailable: true });
   await expect(machines.recover("a")).rejects.toThrow("runs. Stop it");
 
   await machines.stop("SIGKILL", "a", "b");

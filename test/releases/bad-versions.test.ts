@@ -263,7 +263,7 @@ test("lists the changes of a restore, and undoes a revert that follows a restore
     return page.nextPageToken === "" ? own : [...own, ...(await changes(page.nextPageToken))];
   };
   await expect
-    .poll(changes)
+    .poll(() => changes())
     .toEqual(["kept=a", "kept=ab", "bad=yes", "restore bad=-", "restore kept=a"]);
   for (const [key, answer] of Object.entries({ restored: "A a a", reset: "A  ab" })) {
     const said = await caxton("actor", "revert", `default/undone/${key}`, "--to", "2", "--yes");

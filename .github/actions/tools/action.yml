@@ -4,11 +4,13 @@ runs:
   using: composite
   steps:
     - uses: actions/setup-node@v4
-      with: { node-version: 20 }
+      with: { node-version: 26 }
     - uses: actions/setup-go@v5
-      with: { go-version: "1.26", cache: false }
+      with: { go-version: "1.27", cache: false }
     - uses: actions/setup-java@v4
-      with: { distribution: temurin, java-version: 17 }
+      with: { distribution: temurin, java-version: 25 }
+    - uses: actions/setup-python@v5
+      with: { python-version: "3.15" }
     - uses: mamba-org/setup-micromamba@v2
     - run: |
         git config --global --add safe.directory "$GITHUB_WORKSPACE"

@@ -50,7 +50,7 @@ export function runTask(
   if (onProgress === undefined) return task.reply;
 
   let watcher: number | undefined;
-  let isOver = false as boolean;
+  let isOver = false;
   let callback: unknown;
   const watch = async (): Promise<void> => {
     for (let seen = "0"; !isOver;) {
@@ -59,6 +59,7 @@ export function runTask(
       watcher = number;
       // Whatever fails this ask also fails the task's.
       const progress = await reply.catch(() => undefined);
+      // oxlint-disable-next-line typescript/no-unnecessary-condition -- the task may have ended during the wait
       if (progress === undefined || isOver) return;
       seen = progress.headers[PROGRESS_HEADER]!;
       await (callback = onProgress(progress));

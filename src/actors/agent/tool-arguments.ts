@@ -5,7 +5,7 @@
  * check in time linear in the size of the arguments. That excludes patterns, references and alternatives, which the agent has to check itself.
  * Malformed keywords are left out too, because manifests with them have always been accepted.
  */
-import { type OutputUnit, type Schema, validate } from "@cfworker/json-schema";
+import { type OutputUnit, type Schema, type SchemaObject, validate } from "@cfworker/json-schema";
 import type { Finding } from "../../base/errors.ts";
 import { isObject, type JsonObject } from "../../base/json-object.ts";
 
@@ -38,7 +38,9 @@ export function argumentFindings(schema: JsonObject, given: JsonObject): Finding
   const json = JSON.stringify(given);
   const stopsEarly = json.length > ALL_FINDINGS_LENGTH_MAX;
   try {
-    const { errors } = validate(JSON.parse(json), checkedPart(schema), "2020-12", {}, stopsEarly);
+    const { errors } = validate(JSON.parse(json), checkedPart(schema), {
+      shortCircuit: stopsEarly,
+    });
     return errors.filter(({ keyword }) => !SUMMARIES.has(keyword)).map(findingOf);
   } catch (error) {
     // The validator throws if there are too many errors, or if a key contains half of a surrogate pair.
@@ -64,12 +66,12 @@ export function namesIn(required: unknown): string[] {
   return Array.isArray(required) ? required.filter((name) => typeof name === "string") : [];
 }
 
-function checkedPart(schema: unknown): Schema | boolean {
+function checkedPart(schema: unknown): Schema {
   if (!isObject(schema)) return schema !== false;
   const { type, properties, dependentRequired, items } = schema;
-  const part: Schema = { required: namesIn(schema["required"]) };
+  const part: SchemaObject = { required: namesIn(schema["required"]) };
   const types = [type].flat();
-  if (types.every((each) => TYPES.includes(each))) part.type = types as Schema["type"] & {};
+  if (types.every((each) => TYPES.includes(each))) part.type = types as SchemaObject["type"] & {};
   if (Array.isArray(schema["enum"])) part.enum = schema["enum"];
   if ("const" in schema) part.const = schema["const"];
   for (const limit of LIMITS) if (typeof schema[limit] === "number") part[limit] = schema[limit];
@@ -78,8 +80,7 @@ function checkedPart(schema: unknown): Schema | boolean {
   if (schema["exclusiveMaximum"] === true) part["exclusiveMaximum"] = part.maximum!;
   if (isObject(properties)) part.properties = mapValues(properties, checkedPart);
   if (isObject(dependentRequired)) part.dependentRequired = mapValues(dependentRequired, namesIn);
-  if ("propertyNames" in schema)
-    part.propertyNames = checkedPart(schema["propertyNames"]) as Schema;
+  if ("propertyNames" in schema) part.propertyNames = checkedPart(schema["propertyNames"]);
   // `patternProperties` is not checked, and without it the validator can't tell which properties are additional.
   if ("additionalProperties" in schema && !("patternProperties" in schema)) {
     part.additionalProperties = checkedPart(schema["additionalProperties"]);
@@ -88,7 +89,7 @@ function checkedPart(schema: unknown): Schema | boolean {
   const [first, rest] = Array.isArray(items)
     ? [items, schema["additionalItems"]]
     : [schema["prefixItems"], items];
-  if (Array.isArray(first)) part["prefixItems"] = first.map(checkedPart) as never;
+  if (Array.isArray(first)) part.prefixItems = first.map(checkedPart);
   if (rest !== undefined) part.items = checkedPart(rest);
   if (schema["uniqueItems"] !== true) return part;
   return { ...part, if: { minItems: UNIQUE_ITEMS_MAX + 1 }, else: { uniqueItems: true } };
@@ -98,15 +99,14 @@ function mapValues<T>(object: JsonObject, map: (value: unknown) => T): Record<st
   return Object.fromEntries(Object.entries(object).map(([key, value]) => [key, map(value)]));
 }
 
-function findingOf({ keyword, instanceLocation, error }: OutputUnit): Finding {
+function findingOf({ keyword, instanceLocation, error, params }: OutputUnit): Finding {
   const [, ...pointer] = instanceLocation.split("/");
   const path = pointer.map((name) => decodeURI(name).replaceAll("~1", "/").replaceAll("~0", "~"));
   const at = path.join(".") || "arguments";
   if (keyword === "false") return { at, message: "is not allowed" };
-  // The validator's own texts for these two limits are wrong.
-  if (keyword === "exclusiveMinimum") return { at, message: error.replace("less", "not greater") };
+  if (keyword === "exclusiveMinimum")
+    return { at, message: error.replace("less than or equal to", "not greater than") };
   if (keyword === "maxProperties") return { at, message: "has too many properties" };
   if (keyword !== "required") return { at, message: error };
-  const missing = error.slice(error.indexOf('"') + 1, error.lastIndexOf('"'));
-  return { at: [...path, missing].join("."), message: "is required" };
+  return { at: [...path, params!.missingProperty].join("."), message: "is required" };
 }

@@ -1,5 +1,5 @@
 /** Random programs, and the property they are for. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isDeepStrictEqual } from "node:util";
 import type { LoadedModule } from "../../../src/actors/wasm/loaded-module.ts";
 import { expected, observed } from "./compare.ts";
@@ -134,7 +134,7 @@ export async function checkPrograms(
   count: number,
 ): Promise<void> {
   for (let seed = first; seed < first + count; seed++) {
-    const [found] = fc.sample(fc.noBias(program), { seed, numRuns: 1 });
+    const [found] = await fc.sample(fc.noBias(program), { seed, numRuns: 1 });
     const why = await difference(wasm, found!);
     if (why === undefined) continue;
     const [smallest, reason] = await shrink(wasm, found!, why);

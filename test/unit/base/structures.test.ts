@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { Outbox } from "../../../src/actors/partition/state/outbox.ts";
 import {
@@ -15,9 +15,9 @@ import { Queue } from "../../../src/base/collections/queue.ts";
 import { clientIdsWith } from "../../support/client-ids.ts";
 
 describe("queue", () => {
-  test("behaves like an array", () => {
+  test("behaves like an array", async () => {
     const commands = fc.array(fc.constantFrom("shift", "push", "push"), { maxLength: 200 });
-    fc.assert(
+    await fc.assert(
       fc.property(commands, (steps) => {
         const queue = new Queue<number>();
         const model: number[] = [];
@@ -37,8 +37,8 @@ describe("queue", () => {
   });
 });
 
-test("a queue of messages behaves like an array", () => {
-  fc.assert(
+test("a queue of messages behaves like an array", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.constantFrom("shift", "unshift", "push"), { maxLength: 50 }),
       (steps) => {
@@ -60,8 +60,8 @@ test("a queue of messages behaves like an array", () => {
 });
 
 describe("heap", () => {
-  test("gives items in the order of their keys, also after some were dropped", () => {
-    fc.assert(
+  test("gives items in the order of their keys, also after some were dropped", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(1000)), (keys) => {
         const heap = new MinHeap<number>();
         for (const key of keys) heap.push(key, key);
@@ -79,8 +79,8 @@ describe("heap", () => {
 });
 
 describe("outbox", () => {
-  test("keeps what is not acknowledged, in order, however it grows and wraps", () => {
-    fc.assert(
+  test("keeps what is not acknowledged, in order, however it grows and wraps", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(fc.nat(40), fc.nat(60)), { maxLength: 60 }), (rounds) => {
         const outbox = new Outbox();
         let model: { n: number; position: number; length: number }[] = [];

@@ -3,7 +3,7 @@
  * bytes is a new version of the format: docs/internals/storage-format.md describes them.
  */
 import { crc32 } from "node:zlib";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   EFFECT_ASK,
@@ -322,9 +322,9 @@ describe("damage is detected", () => {
 });
 
 describe("the checksum of all bytes", () => {
-  test("is right for frames of any length, although their payload is not read", () => {
+  test("is right for frames of any length, although their payload is not read", async () => {
     const writer = new FrameWriter(1024 * 1024);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(1_000_000), fc.nat(255), (length, byte) => {
         writer.start();
         if (length > 0) writer.moved(1, Buffer.alloc(length, byte), 0, length);

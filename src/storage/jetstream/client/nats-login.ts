@@ -123,7 +123,8 @@ function renewable(
     }
     try {
       const authenticator = parse(text);
-      authenticator("test");
+      // These authenticators are synchronous.
+      void authenticator("test");
       valid = authenticator;
       return undefined;
     } catch {

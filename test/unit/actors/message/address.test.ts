@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   SLOTS,
@@ -37,8 +37,8 @@ describe("addresses", () => {
     }
   });
 
-  test("the hash is FNV-1a over the escaped tokens, and slots map to partitions by a mask", () => {
-    fc.assert(
+  test("the hash is FNV-1a over the escaped tokens, and slots map to partitions by a mask", async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: "grapheme", minLength: 1, maxLength: 30 }), (key) => {
         const address = formatAddress({ namespace: "ns-1", agent: "agent", key });
         const hash = hashAddressText(address);
@@ -50,8 +50,8 @@ describe("addresses", () => {
     );
   });
 
-  test("any key survives escaping, and the escaped form is safe in paths and subjects", () => {
-    fc.assert(
+  test("any key survives escaping, and the escaped form is safe in paths and subjects", async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: "grapheme", minLength: 1, maxLength: 60 }), (key) => {
         fc.pre(Buffer.byteLength(key) <= 256);
         expect(escapeKey(key)).toMatch(/^[A-Za-z0-9_~-]+$/);
@@ -78,10 +78,10 @@ describe("addresses", () => {
     expect(parsePlainAddress("default/counter")).toMatchObject({ key: "default" });
   });
 
-  test("a key as it is written is never that of another actor, and comes back as it was", () => {
+  test("a key as it is written is never that of another actor, and comes back as it was", async () => {
     const unit = fc.constantFrom("~", "2", "0", "4", "1", "A", "F", "/", " ", "ü", "\uFEFF");
     const key = fc.string({ unit, minLength: 1, maxLength: 20 });
-    fc.assert(
+    await fc.assert(
       fc.property(key, key, (one, other) => {
         const [a, b] = [`a/b/${one}`, `a/b/${other}`];
         expect(escapeAddress(a) === escapeAddress(b)).toBe(one === other);

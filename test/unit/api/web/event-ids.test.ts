@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { EventIds } from "../../../../src/api/web/event-ids.ts";
 
@@ -17,9 +17,9 @@ test.for<[string, string]>([
   expect(marked([body])).toBe(expected);
 });
 
-test("ids are the same wherever parts are cut, and after a resumption at any of them", () => {
+test("ids are the same wherever parts are cut, and after a resumption at any of them", async () => {
   const piece = fc.constantFrom("data: x", ":", "\n", "\n", "\r\n", "i", "d");
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(piece, { maxLength: 30 }), (pieces) => {
       const body = pieces.join("");
       fc.pre(!/^id(:|\r?$)/m.test(body));

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { plan } from "../../../../src/cluster/placement/plan.ts";
 import type {
@@ -65,11 +65,11 @@ function play(history: readonly Phase[], settings: PlacementSettings): Step[] {
   return steps;
 }
 
-function checkPlans(check: (step: Step, settings: PlacementSettings) => void): void {
+function checkPlans(check: (step: Step, settings: PlacementSettings) => void): Promise<void> {
   const property = fc.property(anyHistory, anySettings, (history, settings) => {
     for (const step of play(history, settings)) check(step, settings);
   });
-  fc.assert(property);
+  return fc.assert(property);
 }
 
 /** Returns the partitions whose owner differs, with the old and the new owner. */
@@ -93,8 +93,8 @@ function spreadOf(loads: readonly number[]): number {
 }
 
 describe("each plan", () => {
-  test("gives each partition a living owner, and other living nodes as standbys", () => {
-    checkPlans(({ members, after }) => {
+  test("gives each partition a living owner, and other living nodes as standbys", async () => {
+    await checkPlans(({ members, after }) => {
       const living = members.filter(({ state }) => state !== "dead").map(({ id }) => id);
       for (const { owner, nextOwner, standbys } of after.partitions) {
         const nodes = [owner, ...standbys];
@@ -105,8 +105,8 @@ describe("each plan", () => {
     });
   });
 
-  test("moves few partitions from living owners, and only to standbys that have caught up", () => {
-    checkPlans(({ members, before, after }, { movesMax }) => {
+  test("moves few partitions from living owners, and only to standbys that have caught up", async () => {
+    await checkPlans(({ members, before, after }, { movesMax }) => {
       const byId = new Map(members.map((member) => [member.id, member]));
       const moves = movesBetween(before, after);
       const planned = moves.filter(({ from }) => byId.get(from)!.state !== "dead");
@@ -115,8 +115,8 @@ describe("each plan", () => {
     });
   });
 
-  test("replaces a dead owner by a standby that has caught up, if there is one", () => {
-    checkPlans(({ members, before, after }) => {
+  test("replaces a dead owner by a standby that has caught up, if there is one", async () => {
+    await checkPlans(({ members, before, after }) => {
       const living = members.filter(({ state }) => state !== "dead");
       for (const { id, from, to } of movesBetween(before, after)) {
         if (living.some((node) => node.id === from)) continue;
@@ -126,24 +126,24 @@ describe("each plan", () => {
     });
   });
 
-  test("raises the version if the table changes, and else returns the same table", () => {
-    checkPlans(({ before, after }) => {
+  test("raises the version if the table changes, and else returns the same table", async () => {
+    await checkPlans(({ before, after }) => {
       if (after === before) return;
       expect(after.version).toBe((before?.version ?? 0) + 1);
       expect(after.partitions).not.toEqual(before?.partitions);
     });
   });
 
-  test("is the same for any order of the members", () => {
-    checkPlans(({ members, before, after }, settings) => {
+  test("is the same for any order of the members", async () => {
+    await checkPlans(({ members, before, after }, settings) => {
       expect(plan(members.toReversed(), before, settings)).toEqual(after);
     });
   });
 });
 
 describe("repeated plans", () => {
-  test("reach a complete and balanced table in a limited number of steps", () => {
-    fc.assert(
+  test("reach a complete and balanced table in a limited number of steps", async () => {
+    await fc.assert(
       fc.property(anyHistory, anyNodes, anySettings, (history, nodes, settings) => {
         const { partitions, standbys: count, movesMax, mode } = settings;
         const last = play(history, settings).at(-1)?.after;
@@ -171,8 +171,8 @@ describe("repeated plans", () => {
     );
   });
 
-  test("spread the standbys evenly if there is one zone", () => {
-    fc.assert(
+  test("spread the standbys evenly if there is one zone", async () => {
+    await fc.assert(
       fc.property(anyHistory, anyNodes, distributedSettings, (history, zonedNodes, settings) => {
         const nodes = zonedNodes.map(({ id, state }) => ({ id, state }));
         const last = play(history, settings).at(-1)?.after;
@@ -186,8 +186,8 @@ describe("repeated plans", () => {
     );
   });
 
-  test("stop changing the table also while standbys don't catch up", () => {
-    fc.assert(
+  test("stop changing the table also while standbys don't catch up", async () => {
+    await fc.assert(
       fc.property(anyHistory, anyNodes, anySettings, (history, nodes, settings) => {
         const last = play(history, settings).at(-1)?.after;
         expect(() => settle(nodes, last, settings, () => false)).not.toThrow();
@@ -201,8 +201,8 @@ describe("a change of one node", () => {
   const aliveNodes = (count: number) =>
     IDS.slice(0, count).map((id): TestNode => ({ id, state: "alive" }));
 
-  test("moves partitions only to the node that joins", () => {
-    fc.assert(
+  test("moves partitions only to the node that joins", async () => {
+    await fc.assert(
       fc.property(distributedSettings, anySize, (settings, size) => {
         const nodes = aliveNodes(size);
         const before = settle(nodes.slice(1), undefined, settings).at(-1)!;
@@ -213,8 +213,8 @@ describe("a change of one node", () => {
     );
   });
 
-  test("moves the partitions of the node that dies, and only as many others as the balance needs", () => {
-    fc.assert(
+  test("moves the partitions of the node that dies, and only as many others as the balance needs", async () => {
+    await fc.assert(
       fc.property(distributedSettings, anySize, (settings, size) => {
         const nodes = aliveNodes(size);
         const before = settle(nodes, undefined, settings).at(-1)!;

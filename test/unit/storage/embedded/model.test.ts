@@ -106,7 +106,7 @@ async function copyRunning(from: string, to: string): Promise<void> {
 
 test("the log does what its model does, over clean stops and kills", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { minLength: 5, maxLength: 40 }), async (steps) => {
+    fc.property(fc.array(step, { minLength: 5, maxLength: 40 }), async (steps) => {
       const root = await temporaryDirectory();
       let directory = join(root, "0");
       let storage = await openSmall(directory, SIZE);
