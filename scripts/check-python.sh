@@ -3,7 +3,7 @@
 set -eu
 cd "$(dirname "$0")/../sdk/python"
 
-tools="ruff==0.17.8 mypy==2.5.0"
+tools="ruff==0.17.9 mypy==2.5.0"
 environment=../../.cache/python-tools
 if [ "$(cat $environment/installed 2>/dev/null)" != "$tools" ]; then
   python3 -m venv --clear $environment

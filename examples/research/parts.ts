@@ -45,7 +45,7 @@ export function installPython(): string {
     return join(folder.trim(), "python");
   } catch {
     throw new Error(
-      "pandas can't be installed. The example needs python3, version 3.11 or newer, with venv.",
+      "pandas can't be installed. The example needs python3, version 3.15 or newer, with venv.",
     );
   }
 }

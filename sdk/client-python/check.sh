@@ -2,12 +2,12 @@
 # Checks format, lint and types, and that the stubs are those of proto/.
 set -eu
 cd "$(dirname "$0")"
-tools=$(sh tools.sh checks ruff==0.17.8 mypy==2.5.0 types-grpcio==1.85.0.20261028 types-protobuf==7.37.0.20261223 \
+tools=$(sh tools.sh checks ruff==0.17.9 mypy==2.5.0 types-grpcio==1.86.1.20261226 types-protobuf==7.37.0.20261227 \
   pandas-stubs==3.1.2.261202)
 driver=../../test/clients/drivers/python
 "$tools/ruff" format --check --no-cache --config pyproject.toml . $driver
 "$tools/ruff" check --no-cache --config pyproject.toml . $driver
-"$tools/mypy" --cache-dir "$tools/../cache" --python-version 3.10 src generate.py
+"$tools/mypy" --cache-dir "$tools/../cache" src generate.py
 MYPYPATH=src "$tools/mypy" --cache-dir "$tools/../cache" ../../examples/research/figures.py
 
 fresh=$(mktemp -d)

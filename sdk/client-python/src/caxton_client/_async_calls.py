@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Callable, Coroutine
-from typing import Any, Generic, ParamSpec, TypeVar
+from typing import Any, Self
 
 from google.protobuf.message import Message
 
@@ -11,23 +11,19 @@ from ._connection import Connection
 from ._streams import Answers
 from ._transport import Source
 
-P = ParamSpec("P")
-A = TypeVar("A", bound=Message)
-T_co = TypeVar("T_co", covariant=True)
-S = TypeVar("S", bound="Stream[object]")
 
-
-class Stream(Generic[T_co]):
+class Stream[T]:
     """An iterator that gives each item to one task. Any task may close it, which ends the loop."""
 
-    def __init__(self, source: Source[T_co]) -> None:
+    def __init__(self, source: Source[T]) -> None:
         self._source = source
-        self._reading: asyncio.Future[T_co | None] | None = None
+        # `Future[T]` would make the class invariant.
+        self._reading: asyncio.Future[Any] | None = None
 
-    def __aiter__(self: S) -> S:
+    def __aiter__(self) -> Self:
         return self
 
-    async def __anext__(self) -> T_co:
+    async def __anext__(self) -> T:
         # The read outlives a cancelled caller, and the next one takes it over. Cancelling it would end the call.
         while True:
             reading = self._reading = self._reading or start(self._source.read())
@@ -36,12 +32,12 @@ class Stream(Generic[T_co]):
             if self._reading is reading:
                 break
         self._reading = None
-        item = reading.result()
+        item: T | None = reading.result()
         if item is None:
             raise StopAsyncIteration
         return item
 
-    async def __aenter__(self: S) -> S:
+    async def __aenter__(self) -> Self:
         return self
 
     async def __aexit__(self, *_: object) -> None:
@@ -57,7 +53,7 @@ class Stream(Generic[T_co]):
         self._source.close()
 
 
-class Method(Generic[P, A]):
+class Method[**P, A: Message]:
     """A method of the API. Its keyword arguments are the fields of its request."""
 
     def __init__(self, connection: Connection, path: str, request: Callable[P, Message], answer: type[A]) -> None:
@@ -74,7 +70,7 @@ class Method(Generic[P, A]):
         return call
 
 
-class StreamMethod(Generic[P, A]):
+class StreamMethod[**P, A: Message]:
     """A method of the API that streams its answers. The stream does not resume."""
 
     def __init__(self, connection: Connection, path: str, request: Callable[P, Message], answer: type[A]) -> None:

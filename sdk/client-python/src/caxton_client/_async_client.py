@@ -1,9 +1,7 @@
 """The client for asyncio."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterable
-from typing import TYPE_CHECKING
+from typing import Self, Unpack
 
 from ._async_calls import Stream
 from ._async_tasks import AsyncTaskServer
@@ -17,9 +15,6 @@ from ._task_attempt import Task
 from ._task_leases import offer_of
 from .v1._async_services import Services
 from .v1.message_pb2 import CancelOutcome, SendMessageResponse
-
-if TYPE_CHECKING:
-    from typing_extensions import Self, Unpack
 
 
 class AsyncSubscription(Stream[Event]):

@@ -57,7 +57,7 @@ class AsyncTaskServer:
             attempt.returned(await self._handler(attempt.task))
 
         # A callback, because a task that is cancelled before its first step runs none of its code.
-        def finish(running: "asyncio.Task[None]") -> None:
+        def finish(running: asyncio.Task[None]) -> None:
             try:
                 running.result()
             except BaseException as error:

@@ -3,14 +3,12 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import suppress
-from typing import Any, TypeVar
+from typing import Any
 
 import grpc.aio
 
 from ._endpoints import Node
 from ._transport import Duplex, Metadata, RawStream, Scope, Signal
-
-T = TypeVar("T")
 
 
 class AsyncTransport:
@@ -42,7 +40,7 @@ class AsyncTransport:
     async def sleep(self, seconds: float, scope: Scope) -> None:
         await _wait(asyncio.sleep(seconds), scope)
 
-    def spawn(self, work: Coroutine[Any, Any, T]) -> Callable[[], Awaitable[T]]:
+    def spawn[T](self, work: Coroutine[Any, Any, T]) -> Callable[[], Awaitable[T]]:
         task = start(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
@@ -66,7 +64,7 @@ class AsyncTransport:
 
 class _Stream:
     def __init__(
-        self, call: "grpc.aio.UnaryStreamCall[bytes, bytes] | grpc.aio.StreamStreamCall[bytes, bytes]", scope: Scope
+        self, call: grpc.aio.UnaryStreamCall[bytes, bytes] | grpc.aio.StreamStreamCall[bytes, bytes], scope: Scope
     ) -> None:
         self._call = call
         self._scope = scope
@@ -83,7 +81,7 @@ class _Stream:
 
 
 class _Duplex(_Stream):
-    _call: "grpc.aio.StreamStreamCall[bytes, bytes]"
+    _call: grpc.aio.StreamStreamCall[bytes, bytes]
 
     async def write(self, request: bytes) -> None:
         with suppress(Exception):
@@ -122,14 +120,14 @@ class _Signal:
             self._woken.set_result(None)
 
 
-def start(work: Awaitable[T]) -> "asyncio.Future[T]":
+def start[T](work: Awaitable[T]) -> asyncio.Future[T]:
     task = asyncio.ensure_future(work)
     # Keeps asyncio from logging an error that the caller no longer waits for.
     task.add_done_callback(lambda _: task.cancelled() or task.exception())
     return task
 
 
-async def _wait(work: Awaitable[T], scope: Scope) -> T:
+async def _wait[T](work: Awaitable[T], scope: Scope) -> T:
     """Waits in a task of its own, so that the end of the scope can't be taken for a cancellation of the caller."""
     task = start(work)
     try:

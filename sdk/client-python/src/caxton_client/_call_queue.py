@@ -44,7 +44,7 @@ class Call:
     outcome: MessageAnswer | CaxtonError | None = None
     """None tells the caller to make a single call."""
     series: Series | None = None
-    exchange: "Exchange | None" = None
+    exchange: Exchange | None = None
     """The stream that owes an answer."""
     holds_back: bool = False
     is_settled: bool = False

@@ -12,7 +12,6 @@ import threading
 import time
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
-from typing import TypeVar
 
 import grpc
 from google.protobuf.message import Message
@@ -23,7 +22,6 @@ from ._failures import failure, unreachable
 from ._transport import Metadata, Scope, Transport
 from .v1.message_pb2 import OutgoingMessage
 
-T = TypeVar("T")
 Token = str | Callable[[], str] | None
 
 BACKOFF_FIRST = 0.05
@@ -109,7 +107,7 @@ class Connection:
             is_repeatable,
         )
 
-    async def repeating(
+    async def repeating[T](
         self, attempt: Callable[[], Awaitable[T]], attempts: Attempts, scope: Scope, is_repeatable: bool = True
     ) -> T:
         while True:

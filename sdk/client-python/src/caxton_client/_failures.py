@@ -56,7 +56,7 @@ class Refusal(grpc.RpcError):
         self._status, self._text, self._trailer = status, text, trailer
 
     @staticmethod
-    def of(answer: CallFailure) -> "Refusal":
+    def of(answer: CallFailure) -> Refusal:
         status = STATUSES.get(answer.grpc_status, grpc.StatusCode.UNKNOWN)
         return Refusal(status, answer.error.message, answer.error.SerializeToString())
 

@@ -3,7 +3,6 @@
 import time
 import uuid
 from contextlib import suppress
-from typing import Generic, TypeVar
 
 import grpc
 from google.protobuf.message import Message
@@ -16,8 +15,6 @@ from ._transport import Scope
 from .v1.error_pb2 import ErrorDetail
 from .v1.message_pb2 import OutgoingMessage, SubscribeMessagesRequest, SubscribeMessagesResponse
 
-A = TypeVar("A", bound=Message)
-
 RESUME_TOKEN = "caxton-resume-token"
 # Seconds of silence after a reply at which it is taken to have no parts, if the events are not known to bring it.
 FIRST_PART = 1.0
@@ -25,7 +22,7 @@ FIRST_PART = 1.0
 LAST_PARTS = 30.0
 
 
-class Answers(Generic[A]):
+class Answers[A: Message]:
     """The answers of one call to one node."""
 
     def __init__(self, connection: Connection, answer: type[A], attempts: Attempts, scope: Scope) -> None:

@@ -1,7 +1,7 @@
 """Streams and methods of the API, for threads."""
 
 from collections.abc import Callable
-from typing import Generic, ParamSpec, TypeVar
+from typing import Self
 
 from google.protobuf.message import Message
 
@@ -10,28 +10,23 @@ from ._streams import Answers
 from ._sync_transport import run
 from ._transport import Source
 
-P = ParamSpec("P")
-A = TypeVar("A", bound=Message)
-T_co = TypeVar("T_co", covariant=True)
-S = TypeVar("S", bound="Stream[object]")
 
-
-class Stream(Generic[T_co]):
+class Stream[T]:
     """An iterator for one thread. Any thread may close it, which ends the loop."""
 
-    def __init__(self, source: Source[T_co]) -> None:
+    def __init__(self, source: Source[T]) -> None:
         self._source = source
 
-    def __iter__(self: S) -> S:
+    def __iter__(self) -> Self:
         return self
 
-    def __next__(self) -> T_co:
+    def __next__(self) -> T:
         item = run(self._source.read())
         if item is None:
             raise StopIteration
         return item
 
-    def __enter__(self: S) -> S:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -41,7 +36,7 @@ class Stream(Generic[T_co]):
         self._source.close()
 
 
-class Method(Generic[P, A]):
+class Method[**P, A: Message]:
     """A method of the API. Its keyword arguments are the fields of its request."""
 
     def __init__(self, connection: Connection, path: str, request: Callable[P, Message], answer: type[A]) -> None:
@@ -58,7 +53,7 @@ class Method(Generic[P, A]):
         return call
 
 
-class StreamMethod(Generic[P, A]):
+class StreamMethod[**P, A: Message]:
     """A method of the API that streams its answers. The stream does not resume."""
 
     def __init__(self, connection: Connection, path: str, request: Callable[P, Message], answer: type[A]) -> None:

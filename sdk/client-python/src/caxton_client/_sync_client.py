@@ -1,11 +1,9 @@
 """The client for threads."""
 
-from __future__ import annotations
-
 import atexit
 import os
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING
+from typing import Self, Unpack
 from weakref import WeakKeyDictionary
 
 from ._connection import Connection, Token
@@ -20,9 +18,6 @@ from ._task_attempt import Task
 from ._task_leases import offer_of
 from .v1._sync_services import Services
 from .v1.message_pb2 import CancelOutcome, SendMessageResponse
-
-if TYPE_CHECKING:
-    from typing_extensions import Self, Unpack
 
 # The transport of each connection, and the process that owns it.
 _OPEN: WeakKeyDictionary[Connection, tuple[SyncTransport, int]] = WeakKeyDictionary()

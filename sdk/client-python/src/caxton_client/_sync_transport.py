@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import Future, wait
 from contextlib import suppress
 from queue import SimpleQueue
-from typing import Any, TypeVar
+from typing import Any
 from weakref import WeakSet
 
 import grpc
@@ -13,15 +13,13 @@ import grpc
 from ._endpoints import Node
 from ._transport import Duplex, Metadata, RawStream, Scope, Signal
 
-T = TypeVar("T")
-
 # Seconds that `close` waits for a thread whose work is cancelled.
 THREAD_END_MAX = 1.0
 SIGNAL_CHECK = 0.1
 CALL_CHECK = 0.1
 
 
-def run(work: Coroutine[Any, Any, T]) -> T:
+def run[T](work: Coroutine[Any, Any, T]) -> T:
     """Runs a coroutine that waits only through this transport."""
     try:
         work.send(None)
@@ -77,7 +75,7 @@ class SyncTransport:
             interrupted.wait(seconds)
         scope.check()
 
-    def spawn(self, work: Coroutine[Any, Any, T]) -> Callable[[], Awaitable[T]]:
+    def spawn[T](self, work: Coroutine[Any, Any, T]) -> Callable[[], Awaitable[T]]:
         outcome: Future[T] = Future()
 
         def settle() -> None:
@@ -119,7 +117,7 @@ class SyncTransport:
 
 
 class _Stream:
-    def __init__(self, call: "grpc._CallIterator[bytes]", scope: Scope) -> None:
+    def __init__(self, call: grpc._CallIterator[bytes], scope: Scope) -> None:
         self._call = call
         self._scope = scope
 
@@ -140,9 +138,9 @@ class _Duplex(_Stream):
 
     def __init__(
         self,
-        call: "grpc._CallIterator[bytes]",
+        call: grpc._CallIterator[bytes],
         scope: Scope,
-        requests: "SimpleQueue[bytes | None]",
+        requests: SimpleQueue[bytes | None],
         space: threading.Semaphore,
     ) -> None:
         super().__init__(call, scope)

@@ -171,9 +171,7 @@ def _nested(error: BaseException, inside: Callable[[BaseException], Sequence[Bas
 
 
 def _members_of(error: BaseException) -> Sequence[BaseException]:
-    # By name, because Python 3.10 has the class only in a backport.
-    is_group = any(base.__name__ == "BaseExceptionGroup" for base in type(error).__mro__)
-    return getattr(error, "exceptions", ()) if is_group else ()
+    return error.exceptions if isinstance(error, BaseExceptionGroup) else ()
 
 
 def _parts_of(error: BaseException) -> Sequence[BaseException]:

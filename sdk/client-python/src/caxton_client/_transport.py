@@ -7,21 +7,19 @@ threads blocks instead of suspending, so that the same coroutines run to their e
 import threading
 from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from contextlib import contextmanager, nullcontext
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from ._endpoints import Node
 from ._errors import ClosedError
 from .v1.error_pb2 import ErrorDetail
 
-T = TypeVar("T")
-T_co = TypeVar("T_co", covariant=True)
 Metadata = tuple[tuple[str, str], ...]
 
 
 class Scope:
     """Cancels the waits of a client or of a stream, from any thread. A scope is cancelled with its parent."""
 
-    def __init__(self, parent: "Scope | None" = None) -> None:
+    def __init__(self, parent: Scope | None = None) -> None:
         self._parent = parent
         # Reentrant, because a signal handler may close a client.
         self._lock = threading.RLock()
@@ -60,10 +58,10 @@ class Scope:
                 self._waits.remove(interrupt)
 
 
-class Source(Protocol[T_co]):
+class Source[T](Protocol):
     """A stream that one thread or task reads, and that any may close."""
 
-    async def read(self) -> T_co | None:
+    async def read(self) -> T | None:
         """Returns the next item, or None at the end."""
 
     def close(self) -> None: ...
@@ -108,5 +106,5 @@ class Transport(Protocol):
 
     async def sleep(self, seconds: float, scope: Scope) -> None: ...
 
-    def spawn(self, work: Coroutine[Any, Any, T]) -> Callable[[], Awaitable[T]]:
+    def spawn[T](self, work: Coroutine[Any, Any, T]) -> Callable[[], Awaitable[T]]:
         """Runs the work beside the caller. Returns a function that waits for its result."""

@@ -5,7 +5,6 @@ import logging
 import sys
 import threading
 from base64 import b64decode, b64encode
-from builtins import ExceptionGroup  # The linter assumes Python 3.10, like the library.
 from pathlib import Path
 
 from caxton_client import CaxtonError, TaskInterruption, TaskRejection

@@ -1,7 +1,8 @@
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -27,7 +28,7 @@ class Role(_message.Message):
     name: str
     permissions: _containers.RepeatedScalarFieldContainer[str]
     built_in: bool
-    def __init__(self, name: _Optional[str] = ..., permissions: _Optional[_Iterable[str]] = ..., built_in: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., permissions: _Optional[_Iterable[str]] = ..., built_in: _Optional[bool] = ...) -> None: ...
 
 class GetCallerRequest(_message.Message):
     __slots__ = ()
@@ -65,7 +66,7 @@ class CheckPermissionResponse(_message.Message):
     GRANT_FIELD_NUMBER: _ClassVar[int]
     allowed: bool
     grant: Grant
-    def __init__(self, allowed: bool = ..., grant: _Optional[_Union[Grant, _Mapping]] = ...) -> None: ...
+    def __init__(self, allowed: _Optional[bool] = ..., grant: _Optional[_Union[Grant, _Mapping]] = ...) -> None: ...
 
 class CreateGrantRequest(_message.Message):
     __slots__ = ("subject", "role", "scope", "origin", "dry_run")
@@ -79,7 +80,7 @@ class CreateGrantRequest(_message.Message):
     scope: str
     origin: str
     dry_run: bool
-    def __init__(self, subject: _Optional[str] = ..., role: _Optional[str] = ..., scope: _Optional[str] = ..., origin: _Optional[str] = ..., dry_run: bool = ...) -> None: ...
+    def __init__(self, subject: _Optional[str] = ..., role: _Optional[str] = ..., scope: _Optional[str] = ..., origin: _Optional[str] = ..., dry_run: _Optional[bool] = ...) -> None: ...
 
 class CreateGrantResponse(_message.Message):
     __slots__ = ("grant", "changed", "warnings")
@@ -89,7 +90,7 @@ class CreateGrantResponse(_message.Message):
     grant: Grant
     changed: bool
     warnings: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, grant: _Optional[_Union[Grant, _Mapping]] = ..., changed: bool = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, grant: _Optional[_Union[Grant, _Mapping]] = ..., changed: _Optional[bool] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ListGrantsRequest(_message.Message):
     __slots__ = ()
@@ -111,7 +112,7 @@ class RevokeGrantRequest(_message.Message):
     role: str
     scope: str
     dry_run: bool
-    def __init__(self, subject: _Optional[str] = ..., role: _Optional[str] = ..., scope: _Optional[str] = ..., dry_run: bool = ...) -> None: ...
+    def __init__(self, subject: _Optional[str] = ..., role: _Optional[str] = ..., scope: _Optional[str] = ..., dry_run: _Optional[bool] = ...) -> None: ...
 
 class RevokeGrantResponse(_message.Message):
     __slots__ = ()
@@ -125,7 +126,7 @@ class SetRoleRequest(_message.Message):
     name: str
     permissions: _containers.RepeatedScalarFieldContainer[str]
     dry_run: bool
-    def __init__(self, name: _Optional[str] = ..., permissions: _Optional[_Iterable[str]] = ..., dry_run: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., permissions: _Optional[_Iterable[str]] = ..., dry_run: _Optional[bool] = ...) -> None: ...
 
 class SetRoleResponse(_message.Message):
     __slots__ = ("role", "changed")
@@ -133,7 +134,7 @@ class SetRoleResponse(_message.Message):
     CHANGED_FIELD_NUMBER: _ClassVar[int]
     role: Role
     changed: bool
-    def __init__(self, role: _Optional[_Union[Role, _Mapping]] = ..., changed: bool = ...) -> None: ...
+    def __init__(self, role: _Optional[_Union[Role, _Mapping]] = ..., changed: _Optional[bool] = ...) -> None: ...
 
 class ListRolesRequest(_message.Message):
     __slots__ = ()

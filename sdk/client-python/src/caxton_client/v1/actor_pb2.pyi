@@ -3,7 +3,8 @@ from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -113,7 +114,7 @@ class Actor(_message.Message):
     last_active_ms: int
     incarnation: int
     near_memory_limit: bool
-    def __init__(self, address: _Optional[str] = ..., partition: _Optional[int] = ..., status: _Optional[_Union[ActorStatus, str]] = ..., reason: _Optional[str] = ..., turns: _Optional[int] = ..., mailbox_messages: _Optional[int] = ..., state_keys: _Optional[int] = ..., state_bytes: _Optional[int] = ..., timers: _Optional[int] = ..., attempts: _Optional[int] = ..., restarts: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., frame: _Optional[int] = ..., version: _Optional[str] = ..., pinned: bool = ..., upgrade_failure: _Optional[str] = ..., restorable_until_ms: _Optional[int] = ..., upgrade_waits_for: _Optional[str] = ..., turn_frame: _Optional[int] = ..., last_active_ms: _Optional[int] = ..., incarnation: _Optional[int] = ..., near_memory_limit: bool = ...) -> None: ...
+    def __init__(self, address: _Optional[str] = ..., partition: _Optional[int] = ..., status: _Optional[_Union[ActorStatus, str]] = ..., reason: _Optional[str] = ..., turns: _Optional[int] = ..., mailbox_messages: _Optional[int] = ..., state_keys: _Optional[int] = ..., state_bytes: _Optional[int] = ..., timers: _Optional[int] = ..., attempts: _Optional[int] = ..., restarts: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., frame: _Optional[int] = ..., version: _Optional[str] = ..., pinned: _Optional[bool] = ..., upgrade_failure: _Optional[str] = ..., restorable_until_ms: _Optional[int] = ..., upgrade_waits_for: _Optional[str] = ..., turn_frame: _Optional[int] = ..., last_active_ms: _Optional[int] = ..., incarnation: _Optional[int] = ..., near_memory_limit: _Optional[bool] = ...) -> None: ...
 
 class ListActorsRequest(_message.Message):
     __slots__ = ("namespace", "agent", "status", "page_size", "page_token", "key_prefix", "upgrade_failed", "sorted", "order", "near_memory_limit")
@@ -137,7 +138,7 @@ class ListActorsRequest(_message.Message):
     sorted: bool
     order: ActorOrder
     near_memory_limit: bool
-    def __init__(self, namespace: _Optional[str] = ..., agent: _Optional[str] = ..., status: _Optional[_Union[ActorStatus, str]] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., key_prefix: _Optional[str] = ..., upgrade_failed: bool = ..., sorted: bool = ..., order: _Optional[_Union[ActorOrder, str]] = ..., near_memory_limit: bool = ...) -> None: ...
+    def __init__(self, namespace: _Optional[str] = ..., agent: _Optional[str] = ..., status: _Optional[_Union[ActorStatus, str]] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., key_prefix: _Optional[str] = ..., upgrade_failed: _Optional[bool] = ..., sorted: _Optional[bool] = ..., order: _Optional[_Union[ActorOrder, str]] = ..., near_memory_limit: _Optional[bool] = ...) -> None: ...
 
 class ListActorsResponse(_message.Message):
     __slots__ = ("actors", "next_page_token")
@@ -199,7 +200,7 @@ class DeleteActorResponse(_message.Message):
     existed: bool
     erased_by_ms: int
     archive_erased_by_ms: int
-    def __init__(self, existed: bool = ..., erased_by_ms: _Optional[int] = ..., archive_erased_by_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, existed: _Optional[bool] = ..., erased_by_ms: _Optional[int] = ..., archive_erased_by_ms: _Optional[int] = ...) -> None: ...
 
 class DeleteActorsRequest(_message.Message):
     __slots__ = ("namespace", "agent", "key_prefix", "dry_run", "page_size", "page_token")
@@ -215,7 +216,7 @@ class DeleteActorsRequest(_message.Message):
     dry_run: bool
     page_size: int
     page_token: str
-    def __init__(self, namespace: _Optional[str] = ..., agent: _Optional[str] = ..., key_prefix: _Optional[str] = ..., dry_run: bool = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
+    def __init__(self, namespace: _Optional[str] = ..., agent: _Optional[str] = ..., key_prefix: _Optional[str] = ..., dry_run: _Optional[bool] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
 
 class DeleteActorsResponse(_message.Message):
     __slots__ = ("addresses", "next_page_token", "erased_by_ms", "archive_erased_by_ms")
@@ -253,7 +254,7 @@ class RevertActorRequest(_message.Message):
     dry_run: bool
     if_turn: int
     if_incarnation: int
-    def __init__(self, address: _Optional[str] = ..., to: _Optional[_Union[_past_point_pb2.PastPoint, _Mapping]] = ..., dry_run: bool = ..., if_turn: _Optional[int] = ..., if_incarnation: _Optional[int] = ...) -> None: ...
+    def __init__(self, address: _Optional[str] = ..., to: _Optional[_Union[_past_point_pb2.PastPoint, _Mapping]] = ..., dry_run: _Optional[bool] = ..., if_turn: _Optional[int] = ..., if_incarnation: _Optional[int] = ...) -> None: ...
 
 class RevertActorResponse(_message.Message):
     __slots__ = ("actor", "copied", "duplicate", "newest_turn", "undo_turn", "sends", "events", "http_calls", "replies", "effects", "open_handlers", "open_asks", "undo_at_ms", "tasks")
@@ -285,7 +286,7 @@ class RevertActorResponse(_message.Message):
     open_asks: int
     undo_at_ms: int
     tasks: int
-    def __init__(self, actor: _Optional[_Union[Actor, _Mapping]] = ..., copied: _Optional[_Union[CopiedState, _Mapping]] = ..., duplicate: bool = ..., newest_turn: _Optional[int] = ..., undo_turn: _Optional[int] = ..., sends: _Optional[int] = ..., events: _Optional[int] = ..., http_calls: _Optional[int] = ..., replies: _Optional[int] = ..., effects: _Optional[_Iterable[_Union[LastingEffect, _Mapping]]] = ..., open_handlers: _Optional[int] = ..., open_asks: _Optional[int] = ..., undo_at_ms: _Optional[int] = ..., tasks: _Optional[int] = ...) -> None: ...
+    def __init__(self, actor: _Optional[_Union[Actor, _Mapping]] = ..., copied: _Optional[_Union[CopiedState, _Mapping]] = ..., duplicate: _Optional[bool] = ..., newest_turn: _Optional[int] = ..., undo_turn: _Optional[int] = ..., sends: _Optional[int] = ..., events: _Optional[int] = ..., http_calls: _Optional[int] = ..., replies: _Optional[int] = ..., effects: _Optional[_Iterable[_Union[LastingEffect, _Mapping]]] = ..., open_handlers: _Optional[int] = ..., open_asks: _Optional[int] = ..., undo_at_ms: _Optional[int] = ..., tasks: _Optional[int] = ...) -> None: ...
 
 class CopiedState(_message.Message):
     __slots__ = ("turn", "at_ms", "upgraded_from", "state_keys", "timers", "overdue_timers")
@@ -327,7 +328,7 @@ class ForkActorRequest(_message.Message):
     key: str
     at: _past_point_pb2.PastPoint
     release: bool
-    def __init__(self, address: _Optional[str] = ..., key: _Optional[str] = ..., at: _Optional[_Union[_past_point_pb2.PastPoint, _Mapping]] = ..., release: bool = ...) -> None: ...
+    def __init__(self, address: _Optional[str] = ..., key: _Optional[str] = ..., at: _Optional[_Union[_past_point_pb2.PastPoint, _Mapping]] = ..., release: _Optional[bool] = ...) -> None: ...
 
 class ForkActorResponse(_message.Message):
     __slots__ = ("actor", "copied", "duplicate")
@@ -337,4 +338,4 @@ class ForkActorResponse(_message.Message):
     actor: Actor
     copied: CopiedState
     duplicate: bool
-    def __init__(self, actor: _Optional[_Union[Actor, _Mapping]] = ..., copied: _Optional[_Union[CopiedState, _Mapping]] = ..., duplicate: bool = ...) -> None: ...
+    def __init__(self, actor: _Optional[_Union[Actor, _Mapping]] = ..., copied: _Optional[_Union[CopiedState, _Mapping]] = ..., duplicate: _Optional[bool] = ...) -> None: ...

@@ -6,7 +6,8 @@ from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -82,7 +83,7 @@ class DeployAgentRequest(_message.Message):
     again: bool
     origin: str
     assumed_namespace: str
-    def __init__(self, manifest: _Optional[str] = ..., module: _Optional[bytes] = ..., bundle: _Optional[_Union[SourceBundle, _Mapping]] = ..., reset_memory: bool = ..., dry_run: bool = ..., again: bool = ..., origin: _Optional[str] = ..., assumed_namespace: _Optional[str] = ...) -> None: ...
+    def __init__(self, manifest: _Optional[str] = ..., module: _Optional[bytes] = ..., bundle: _Optional[_Union[SourceBundle, _Mapping]] = ..., reset_memory: _Optional[bool] = ..., dry_run: _Optional[bool] = ..., again: _Optional[bool] = ..., origin: _Optional[str] = ..., assumed_namespace: _Optional[str] = ...) -> None: ...
 
 class SourceBundle(_message.Message):
     __slots__ = ("language", "files", "own_files", "data_files")
@@ -148,7 +149,7 @@ class DeployAgentResponse(_message.Message):
     differences: _containers.RepeatedCompositeFieldContainer[Difference]
     url: str
     rehearsal: _rehearsal_pb2.RehearsalReport
-    def __init__(self, agent: _Optional[_Union[Agent, _Mapping]] = ..., changed: bool = ..., stages: _Optional[_Iterable[_Union[DeployStage, _Mapping]]] = ..., actors_with_open_handlers: _Optional[int] = ..., actors_with_timers: _Optional[int] = ..., messages_ended: _Optional[int] = ..., warnings: _Optional[_Iterable[_Union[_error_pb2.Finding, _Mapping]]] = ..., upgrade: _Optional[_Union[UpgradePreview, _Mapping]] = ..., rollout: _Optional[_Union[_release_pb2.Rollout, _Mapping]] = ..., differences: _Optional[_Iterable[_Union[Difference, _Mapping]]] = ..., url: _Optional[str] = ..., rehearsal: _Optional[_Union[_rehearsal_pb2.RehearsalReport, _Mapping]] = ...) -> None: ...
+    def __init__(self, agent: _Optional[_Union[Agent, _Mapping]] = ..., changed: _Optional[bool] = ..., stages: _Optional[_Iterable[_Union[DeployStage, _Mapping]]] = ..., actors_with_open_handlers: _Optional[int] = ..., actors_with_timers: _Optional[int] = ..., messages_ended: _Optional[int] = ..., warnings: _Optional[_Iterable[_Union[_error_pb2.Finding, _Mapping]]] = ..., upgrade: _Optional[_Union[UpgradePreview, _Mapping]] = ..., rollout: _Optional[_Union[_release_pb2.Rollout, _Mapping]] = ..., differences: _Optional[_Iterable[_Union[Difference, _Mapping]]] = ..., url: _Optional[str] = ..., rehearsal: _Optional[_Union[_rehearsal_pb2.RehearsalReport, _Mapping]] = ...) -> None: ...
 
 class Difference(_message.Message):
     __slots__ = ("name", "before", "after")
@@ -176,7 +177,7 @@ class UpgradePreview(_message.Message):
     gone: _containers.RepeatedScalarFieldContainer[str]
     migrations: _containers.RepeatedScalarFieldContainer[str]
     notes: _containers.RepeatedCompositeFieldContainer[UpgradeNote]
-    def __init__(self, actors_tried: _Optional[int] = ..., keeps_memory: bool = ..., kept: _Optional[_Iterable[str]] = ..., added: _Optional[_Iterable[str]] = ..., gone: _Optional[_Iterable[str]] = ..., migrations: _Optional[_Iterable[str]] = ..., notes: _Optional[_Iterable[_Union[UpgradeNote, _Mapping]]] = ...) -> None: ...
+    def __init__(self, actors_tried: _Optional[int] = ..., keeps_memory: _Optional[bool] = ..., kept: _Optional[_Iterable[str]] = ..., added: _Optional[_Iterable[str]] = ..., gone: _Optional[_Iterable[str]] = ..., migrations: _Optional[_Iterable[str]] = ..., notes: _Optional[_Iterable[_Union[UpgradeNote, _Mapping]]] = ...) -> None: ...
 
 class UpgradeNote(_message.Message):
     __slots__ = ("name", "text")
@@ -205,7 +206,7 @@ class DeployStage(_message.Message):
     duration_ms: float
     findings: _containers.RepeatedCompositeFieldContainer[_error_pb2.Finding]
     facts: _containers.ScalarMap[str, str]
-    def __init__(self, stage: _Optional[_Union[DeployStageName, str]] = ..., passed: bool = ..., duration_ms: _Optional[float] = ..., findings: _Optional[_Iterable[_Union[_error_pb2.Finding, _Mapping]]] = ..., facts: _Optional[_Mapping[str, str]] = ...) -> None: ...
+    def __init__(self, stage: _Optional[_Union[DeployStageName, str]] = ..., passed: _Optional[bool] = ..., duration_ms: _Optional[float] = ..., findings: _Optional[_Iterable[_Union[_error_pb2.Finding, _Mapping]]] = ..., facts: _Optional[_Mapping[str, str]] = ...) -> None: ...
 
 class Agent(_message.Message):
     __slots__ = ("namespace", "name", "version", "status", "reason", "deployed_at_ms", "language", "module_bytes", "manifest", "actors", "messages_handled", "messages_failed", "outdated_actors", "canary_version", "origin")
@@ -275,7 +276,7 @@ class Manifest(_message.Message):
         VALUE_FIELD_NUMBER: _ClassVar[int]
         key: str
         value: bool
-        def __init__(self, key: _Optional[str] = ..., value: bool = ...) -> None: ...
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[bool] = ...) -> None: ...
     DESCRIPTION_FIELD_NUMBER: _ClassVar[int]
     DURABILITY_FIELD_NUMBER: _ClassVar[int]
     REENTRANT_FIELD_NUMBER: _ClassVar[int]
@@ -306,7 +307,7 @@ class Manifest(_message.Message):
     schedules: _containers.RepeatedScalarFieldContainer[str]
     http: _containers.RepeatedCompositeFieldContainer[HttpRoute]
     tools: _containers.RepeatedCompositeFieldContainer[Tool]
-    def __init__(self, description: _Optional[str] = ..., durability: _Optional[str] = ..., reentrant: bool = ..., limits: _Optional[_Mapping[str, float]] = ..., attempts_max: _Optional[int] = ..., backoff: _Optional[_Union[Backoff, _Mapping]] = ..., supervision: _Optional[_Union[Supervision, _Mapping]] = ..., config: _Optional[_Mapping[str, str]] = ..., flags: _Optional[_Mapping[str, bool]] = ..., subscribe: _Optional[_Iterable[str]] = ..., publish: _Optional[_Iterable[str]] = ..., egress: _Optional[_Iterable[_Union[EgressRule, _Mapping]]] = ..., schedules: _Optional[_Iterable[str]] = ..., http: _Optional[_Iterable[_Union[HttpRoute, _Mapping]]] = ..., tools: _Optional[_Iterable[_Union[Tool, _Mapping]]] = ...) -> None: ...
+    def __init__(self, description: _Optional[str] = ..., durability: _Optional[str] = ..., reentrant: _Optional[bool] = ..., limits: _Optional[_Mapping[str, float]] = ..., attempts_max: _Optional[int] = ..., backoff: _Optional[_Union[Backoff, _Mapping]] = ..., supervision: _Optional[_Union[Supervision, _Mapping]] = ..., config: _Optional[_Mapping[str, str]] = ..., flags: _Optional[_Mapping[str, bool]] = ..., subscribe: _Optional[_Iterable[str]] = ..., publish: _Optional[_Iterable[str]] = ..., egress: _Optional[_Iterable[_Union[EgressRule, _Mapping]]] = ..., schedules: _Optional[_Iterable[str]] = ..., http: _Optional[_Iterable[_Union[HttpRoute, _Mapping]]] = ..., tools: _Optional[_Iterable[_Union[Tool, _Mapping]]] = ...) -> None: ...
 
 class HttpRoute(_message.Message):
     __slots__ = ("method", "path", "key", "public", "signature_scheme", "id_header", "body_bytes_max", "timeout_ms", "requests_max", "users", "issuers", "origins", "stream_ms", "ends_with_caller", "sockets", "cancellable")
@@ -342,7 +343,7 @@ class HttpRoute(_message.Message):
     ends_with_caller: bool
     sockets: SocketLimits
     cancellable: bool
-    def __init__(self, method: _Optional[str] = ..., path: _Optional[str] = ..., key: _Optional[str] = ..., public: bool = ..., signature_scheme: _Optional[str] = ..., id_header: _Optional[str] = ..., body_bytes_max: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., requests_max: _Optional[int] = ..., users: bool = ..., issuers: _Optional[_Iterable[str]] = ..., origins: _Optional[_Iterable[str]] = ..., stream_ms: _Optional[int] = ..., ends_with_caller: bool = ..., sockets: _Optional[_Union[SocketLimits, _Mapping]] = ..., cancellable: bool = ...) -> None: ...
+    def __init__(self, method: _Optional[str] = ..., path: _Optional[str] = ..., key: _Optional[str] = ..., public: _Optional[bool] = ..., signature_scheme: _Optional[str] = ..., id_header: _Optional[str] = ..., body_bytes_max: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., requests_max: _Optional[int] = ..., users: _Optional[bool] = ..., issuers: _Optional[_Iterable[str]] = ..., origins: _Optional[_Iterable[str]] = ..., stream_ms: _Optional[int] = ..., ends_with_caller: _Optional[bool] = ..., sockets: _Optional[_Union[SocketLimits, _Mapping]] = ..., cancellable: _Optional[bool] = ...) -> None: ...
 
 class SocketLimits(_message.Message):
     __slots__ = ("max", "messages_per_second", "unread_bytes_max", "resume_ms")
@@ -379,7 +380,7 @@ class EgressRule(_message.Message):
     idempotent: bool
     calls_per_minute_max: int
     model_tokens_per_minute_max: int
-    def __init__(self, host: _Optional[str] = ..., methods: _Optional[_Iterable[str]] = ..., paths: _Optional[_Iterable[str]] = ..., headers: _Optional[_Mapping[str, str]] = ..., idempotent: bool = ..., calls_per_minute_max: _Optional[int] = ..., model_tokens_per_minute_max: _Optional[int] = ...) -> None: ...
+    def __init__(self, host: _Optional[str] = ..., methods: _Optional[_Iterable[str]] = ..., paths: _Optional[_Iterable[str]] = ..., headers: _Optional[_Mapping[str, str]] = ..., idempotent: _Optional[bool] = ..., calls_per_minute_max: _Optional[int] = ..., model_tokens_per_minute_max: _Optional[int] = ...) -> None: ...
 
 class Tool(_message.Message):
     __slots__ = ("name", "description", "input", "key", "content", "cancellable")
@@ -395,7 +396,7 @@ class Tool(_message.Message):
     key: str
     content: str
     cancellable: bool
-    def __init__(self, name: _Optional[str] = ..., description: _Optional[str] = ..., input: _Optional[str] = ..., key: _Optional[str] = ..., content: _Optional[str] = ..., cancellable: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., description: _Optional[str] = ..., input: _Optional[str] = ..., key: _Optional[str] = ..., content: _Optional[str] = ..., cancellable: _Optional[bool] = ...) -> None: ...
 
 class Backoff(_message.Message):
     __slots__ = ("initial_ms", "max_ms", "factor")
@@ -501,7 +502,7 @@ class AgentActivity(_message.Message):
     sent: _containers.ScalarMap[str, float]
     rollout_started_at_ms: int
     actors_near_memory_limit: int
-    def __init__(self, namespace: _Optional[str] = ..., name: _Optional[str] = ..., version: _Optional[str] = ..., suspended: bool = ..., rollout: _Optional[str] = ..., actors: _Optional[int] = ..., quarantined_actors: _Optional[int] = ..., failed_upgrades: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., messages_handled: _Optional[int] = ..., messages_failed: _Optional[int] = ..., latency_counts: _Optional[_Iterable[float]] = ..., sent: _Optional[_Mapping[str, float]] = ..., rollout_started_at_ms: _Optional[int] = ..., actors_near_memory_limit: _Optional[int] = ...) -> None: ...
+    def __init__(self, namespace: _Optional[str] = ..., name: _Optional[str] = ..., version: _Optional[str] = ..., suspended: _Optional[bool] = ..., rollout: _Optional[str] = ..., actors: _Optional[int] = ..., quarantined_actors: _Optional[int] = ..., failed_upgrades: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., messages_handled: _Optional[int] = ..., messages_failed: _Optional[int] = ..., latency_counts: _Optional[_Iterable[float]] = ..., sent: _Optional[_Mapping[str, float]] = ..., rollout_started_at_ms: _Optional[int] = ..., actors_near_memory_limit: _Optional[int] = ...) -> None: ...
 
 class GetAgentRequest(_message.Message):
     __slots__ = ("namespace", "name")
@@ -531,7 +532,7 @@ class DeleteAgentRequest(_message.Message):
     namespace: str
     name: str
     erase: bool
-    def __init__(self, namespace: _Optional[str] = ..., name: _Optional[str] = ..., erase: bool = ...) -> None: ...
+    def __init__(self, namespace: _Optional[str] = ..., name: _Optional[str] = ..., erase: _Optional[bool] = ...) -> None: ...
 
 class DeleteAgentResponse(_message.Message):
     __slots__ = ("erased_by_ms", "archive_erased_by_ms")
@@ -585,7 +586,7 @@ class StreamAgentLogRequest(_message.Message):
     level: LogLevel
     tail: int
     follow: bool
-    def __init__(self, namespace: _Optional[str] = ..., name: _Optional[str] = ..., key: _Optional[str] = ..., level: _Optional[_Union[LogLevel, str]] = ..., tail: _Optional[int] = ..., follow: bool = ...) -> None: ...
+    def __init__(self, namespace: _Optional[str] = ..., name: _Optional[str] = ..., key: _Optional[str] = ..., level: _Optional[_Union[LogLevel, str]] = ..., tail: _Optional[int] = ..., follow: _Optional[bool] = ...) -> None: ...
 
 class StreamAgentLogResponse(_message.Message):
     __slots__ = ("time_ms", "level", "address", "text", "rolled_back", "node")
@@ -601,4 +602,4 @@ class StreamAgentLogResponse(_message.Message):
     text: str
     rolled_back: bool
     node: str
-    def __init__(self, time_ms: _Optional[int] = ..., level: _Optional[_Union[LogLevel, str]] = ..., address: _Optional[str] = ..., text: _Optional[str] = ..., rolled_back: bool = ..., node: _Optional[str] = ...) -> None: ...
+    def __init__(self, time_ms: _Optional[int] = ..., level: _Optional[_Union[LogLevel, str]] = ..., address: _Optional[str] = ..., text: _Optional[str] = ..., rolled_back: _Optional[bool] = ..., node: _Optional[str] = ...) -> None: ...

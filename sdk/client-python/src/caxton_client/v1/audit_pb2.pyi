@@ -1,7 +1,8 @@
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -65,7 +66,7 @@ class ListAuditRecordsRequest(_message.Message):
     newest_first: bool
     page_size: int
     page_token: str
-    def __init__(self, since_ms: _Optional[int] = ..., until_ms: _Optional[int] = ..., caller: _Optional[str] = ..., namespace: _Optional[str] = ..., result: _Optional[str] = ..., refused: bool = ..., newest_first: bool = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
+    def __init__(self, since_ms: _Optional[int] = ..., until_ms: _Optional[int] = ..., caller: _Optional[str] = ..., namespace: _Optional[str] = ..., result: _Optional[str] = ..., refused: _Optional[bool] = ..., newest_first: _Optional[bool] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
 
 class ListAuditRecordsResponse(_message.Message):
     __slots__ = ("records", "next_page_token", "resume_token")
@@ -89,7 +90,7 @@ class StreamAuditRecordsRequest(_message.Message):
     result: str
     refused: bool
     resume_token: str
-    def __init__(self, caller: _Optional[str] = ..., namespace: _Optional[str] = ..., result: _Optional[str] = ..., refused: bool = ..., resume_token: _Optional[str] = ...) -> None: ...
+    def __init__(self, caller: _Optional[str] = ..., namespace: _Optional[str] = ..., result: _Optional[str] = ..., refused: _Optional[bool] = ..., resume_token: _Optional[str] = ...) -> None: ...
 
 class StreamAuditRecordsResponse(_message.Message):
     __slots__ = ("record", "resume_token")

@@ -1,7 +1,8 @@
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -43,7 +44,7 @@ class BackupTimeline(_message.Message):
     bytes: int
     bytes_estimated: bool
     problem: BackupFailure
-    def __init__(self, id: _Optional[str] = ..., created_at_ms: _Optional[int] = ..., parent: _Optional[str] = ..., parent_at_ms: _Optional[int] = ..., from_ms: _Optional[int] = ..., to_ms: _Optional[int] = ..., gaps: _Optional[_Iterable[_Union[BackupGap, _Mapping]]] = ..., bytes: _Optional[int] = ..., bytes_estimated: bool = ..., problem: _Optional[_Union[BackupFailure, _Mapping]] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., created_at_ms: _Optional[int] = ..., parent: _Optional[str] = ..., parent_at_ms: _Optional[int] = ..., from_ms: _Optional[int] = ..., to_ms: _Optional[int] = ..., gaps: _Optional[_Iterable[_Union[BackupGap, _Mapping]]] = ..., bytes: _Optional[int] = ..., bytes_estimated: _Optional[bool] = ..., problem: _Optional[_Union[BackupFailure, _Mapping]] = ...) -> None: ...
 
 class BackupGap(_message.Message):
     __slots__ = ("from_ms", "to_ms", "partitions")
@@ -65,7 +66,7 @@ class BackupFailure(_message.Message):
     message: str
     at_ms: int
     resolved: bool
-    def __init__(self, code: _Optional[str] = ..., message: _Optional[str] = ..., at_ms: _Optional[int] = ..., resolved: bool = ...) -> None: ...
+    def __init__(self, code: _Optional[str] = ..., message: _Optional[str] = ..., at_ms: _Optional[int] = ..., resolved: _Optional[bool] = ...) -> None: ...
 
 class GetPauseRequest(_message.Message):
     __slots__ = ("erasures_page",)
@@ -85,7 +86,7 @@ class ResumeServerRequest(_message.Message):
     REPEAT_CALLS_FIELD_NUMBER: _ClassVar[int]
     stopped_at_ms: int
     repeat_calls: bool
-    def __init__(self, stopped_at_ms: _Optional[int] = ..., repeat_calls: bool = ...) -> None: ...
+    def __init__(self, stopped_at_ms: _Optional[int] = ..., repeat_calls: _Optional[bool] = ...) -> None: ...
 
 class ResumeServerResponse(_message.Message):
     __slots__ = ("report",)
@@ -115,7 +116,7 @@ class PauseReport(_message.Message):
     rollouts: _containers.RepeatedScalarFieldContainer[str]
     later_erasures: _containers.RepeatedScalarFieldContainer[str]
     more_erasures: bool
-    def __init__(self, paused: bool = ..., paused_at_ms: _Optional[int] = ..., reason: _Optional[str] = ..., restored_to_ms: _Optional[int] = ..., doubt_until_ms: _Optional[int] = ..., agents: _Optional[_Iterable[_Union[WaitingAgent, _Mapping]]] = ..., calls_in_doubt: _Optional[_Iterable[_Union[CallInDoubt, _Mapping]]] = ..., rollouts: _Optional[_Iterable[str]] = ..., later_erasures: _Optional[_Iterable[str]] = ..., more_erasures: bool = ...) -> None: ...
+    def __init__(self, paused: _Optional[bool] = ..., paused_at_ms: _Optional[int] = ..., reason: _Optional[str] = ..., restored_to_ms: _Optional[int] = ..., doubt_until_ms: _Optional[int] = ..., agents: _Optional[_Iterable[_Union[WaitingAgent, _Mapping]]] = ..., calls_in_doubt: _Optional[_Iterable[_Union[CallInDoubt, _Mapping]]] = ..., rollouts: _Optional[_Iterable[str]] = ..., later_erasures: _Optional[_Iterable[str]] = ..., more_erasures: _Optional[bool] = ...) -> None: ...
 
 class WaitingAgent(_message.Message):
     __slots__ = ("agent", "messages", "timers_due", "schedules_due", "calls", "calls_in_doubt")

@@ -1,7 +1,8 @@
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -27,7 +28,7 @@ class ClusterStatus(_message.Message):
     incomplete_copies: _containers.RepeatedScalarFieldContainer[str]
     storage_unavailable: bool
     cluster_version: int
-    def __init__(self, enabled: bool = ..., answered_by: _Optional[str] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., nodes: _Optional[_Iterable[_Union[ClusterMember, _Mapping]]] = ..., partitions: _Optional[_Iterable[_Union[ClusterPartition, _Mapping]]] = ..., mode: _Optional[str] = ..., incomplete_copies: _Optional[_Iterable[str]] = ..., storage_unavailable: bool = ..., cluster_version: _Optional[int] = ...) -> None: ...
+    def __init__(self, enabled: _Optional[bool] = ..., answered_by: _Optional[str] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., nodes: _Optional[_Iterable[_Union[ClusterMember, _Mapping]]] = ..., partitions: _Optional[_Iterable[_Union[ClusterPartition, _Mapping]]] = ..., mode: _Optional[str] = ..., incomplete_copies: _Optional[_Iterable[str]] = ..., storage_unavailable: _Optional[bool] = ..., cluster_version: _Optional[int] = ...) -> None: ...
 
 class ClusterMember(_message.Message):
     __slots__ = ("id", "reachable", "leader", "voter", "draining", "partitions", "zone", "version", "cluster_version_max", "trouble", "cut_from")
@@ -53,7 +54,7 @@ class ClusterMember(_message.Message):
     cluster_version_max: int
     trouble: str
     cut_from: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, id: _Optional[str] = ..., reachable: bool = ..., leader: bool = ..., voter: bool = ..., draining: bool = ..., partitions: _Optional[int] = ..., zone: _Optional[str] = ..., version: _Optional[str] = ..., cluster_version_max: _Optional[int] = ..., trouble: _Optional[str] = ..., cut_from: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., reachable: _Optional[bool] = ..., leader: _Optional[bool] = ..., voter: _Optional[bool] = ..., draining: _Optional[bool] = ..., partitions: _Optional[int] = ..., zone: _Optional[str] = ..., version: _Optional[str] = ..., cluster_version_max: _Optional[int] = ..., trouble: _Optional[str] = ..., cut_from: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ClusterPartition(_message.Message):
     __slots__ = ("partition", "owner", "open", "next_owner", "standbys")
@@ -67,7 +68,7 @@ class ClusterPartition(_message.Message):
     open: bool
     next_owner: str
     standbys: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, partition: _Optional[int] = ..., owner: _Optional[str] = ..., open: bool = ..., next_owner: _Optional[str] = ..., standbys: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, partition: _Optional[int] = ..., owner: _Optional[str] = ..., open: _Optional[bool] = ..., next_owner: _Optional[str] = ..., standbys: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class GetClusterRequest(_message.Message):
     __slots__ = ()

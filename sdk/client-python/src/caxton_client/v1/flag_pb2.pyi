@@ -2,7 +2,8 @@ from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -40,7 +41,7 @@ class Flag(_message.Message):
     keys: _containers.ScalarMap[str, str]
     set: bool
     in_manifest: bool
-    def __init__(self, namespace: _Optional[str] = ..., agent: _Optional[str] = ..., name: _Optional[str] = ..., split: _Optional[_Iterable[_Union[WeightedVariant, _Mapping]]] = ..., keys: _Optional[_Mapping[str, str]] = ..., set: bool = ..., in_manifest: bool = ...) -> None: ...
+    def __init__(self, namespace: _Optional[str] = ..., agent: _Optional[str] = ..., name: _Optional[str] = ..., split: _Optional[_Iterable[_Union[WeightedVariant, _Mapping]]] = ..., keys: _Optional[_Mapping[str, str]] = ..., set: _Optional[bool] = ..., in_manifest: _Optional[bool] = ...) -> None: ...
 
 class WeightedVariant(_message.Message):
     __slots__ = ("name", "weight")
@@ -87,7 +88,7 @@ class SetFlagRequest(_message.Message):
     variant: str
     keys: _containers.ScalarMap[str, str]
     restart: bool
-    def __init__(self, namespace: _Optional[str] = ..., agent: _Optional[str] = ..., name: _Optional[str] = ..., split: _Optional[_Iterable[_Union[WeightedVariant, _Mapping]]] = ..., variant: _Optional[str] = ..., keys: _Optional[_Mapping[str, str]] = ..., restart: bool = ...) -> None: ...
+    def __init__(self, namespace: _Optional[str] = ..., agent: _Optional[str] = ..., name: _Optional[str] = ..., split: _Optional[_Iterable[_Union[WeightedVariant, _Mapping]]] = ..., variant: _Optional[str] = ..., keys: _Optional[_Mapping[str, str]] = ..., restart: _Optional[bool] = ...) -> None: ...
 
 class SetFlagResponse(_message.Message):
     __slots__ = ("flag",)
@@ -183,4 +184,4 @@ class FlagComparison(_message.Message):
     baseline_mean: float
     p_value: float
     verdict: FlagVerdict
-    def __init__(self, variant: _Optional[str] = ..., baseline: _Optional[str] = ..., measure: _Optional[str] = ..., outcome: bool = ..., actors: _Optional[int] = ..., baseline_actors: _Optional[int] = ..., mean: _Optional[float] = ..., baseline_mean: _Optional[float] = ..., p_value: _Optional[float] = ..., verdict: _Optional[_Union[FlagVerdict, str]] = ...) -> None: ...
+    def __init__(self, variant: _Optional[str] = ..., baseline: _Optional[str] = ..., measure: _Optional[str] = ..., outcome: _Optional[bool] = ..., actors: _Optional[int] = ..., baseline_actors: _Optional[int] = ..., mean: _Optional[float] = ..., baseline_mean: _Optional[float] = ..., p_value: _Optional[float] = ..., verdict: _Optional[_Union[FlagVerdict, str]] = ...) -> None: ...

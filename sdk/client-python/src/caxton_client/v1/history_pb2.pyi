@@ -7,7 +7,8 @@ from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -70,7 +71,7 @@ class HistoryStep(_message.Message):
     timer: str
     handler: str
     notice: str
-    def __init__(self, kind: _Optional[_Union[HistoryStepKind, str]] = ..., turn: _Optional[int] = ..., at_ms: _Optional[int] = ..., version: _Optional[str] = ..., input: _Optional[_Union[_message_pb2.Message, _Mapping]] = ..., response: _Optional[_Union[_http_message_pb2.HttpMessage, _Mapping]] = ..., effects: _Optional[_Iterable[_Union[HistoryEffect, _Mapping]]] = ..., logs: _Optional[_Iterable[_Union[HistoryLogLine, _Mapping]]] = ..., fuel: _Optional[int] = ..., open: bool = ..., code: _Optional[str] = ..., reason: _Optional[str] = ..., attempts: _Optional[int] = ..., control: _Optional[str] = ..., replay_failure: _Optional[str] = ..., timer: _Optional[str] = ..., handler: _Optional[str] = ..., notice: _Optional[str] = ...) -> None: ...
+    def __init__(self, kind: _Optional[_Union[HistoryStepKind, str]] = ..., turn: _Optional[int] = ..., at_ms: _Optional[int] = ..., version: _Optional[str] = ..., input: _Optional[_Union[_message_pb2.Message, _Mapping]] = ..., response: _Optional[_Union[_http_message_pb2.HttpMessage, _Mapping]] = ..., effects: _Optional[_Iterable[_Union[HistoryEffect, _Mapping]]] = ..., logs: _Optional[_Iterable[_Union[HistoryLogLine, _Mapping]]] = ..., fuel: _Optional[int] = ..., open: _Optional[bool] = ..., code: _Optional[str] = ..., reason: _Optional[str] = ..., attempts: _Optional[int] = ..., control: _Optional[str] = ..., replay_failure: _Optional[str] = ..., timer: _Optional[str] = ..., handler: _Optional[str] = ..., notice: _Optional[str] = ...) -> None: ...
 
 class HistoryEffect(_message.Message):
     __slots__ = ("kind", "name", "message", "request", "value", "delay_ms")
@@ -108,7 +109,7 @@ class StreamActorHistoryRequest(_message.Message):
     until: _past_point_pb2.PastPoint
     failed: bool
     limit: int
-    def __init__(self, address: _Optional[str] = ..., since: _Optional[_Union[_past_point_pb2.PastPoint, _Mapping]] = ..., until: _Optional[_Union[_past_point_pb2.PastPoint, _Mapping]] = ..., failed: bool = ..., limit: _Optional[int] = ...) -> None: ...
+    def __init__(self, address: _Optional[str] = ..., since: _Optional[_Union[_past_point_pb2.PastPoint, _Mapping]] = ..., until: _Optional[_Union[_past_point_pb2.PastPoint, _Mapping]] = ..., failed: _Optional[bool] = ..., limit: _Optional[int] = ...) -> None: ...
 
 class StreamActorHistoryResponse(_message.Message):
     __slots__ = ("step", "progress", "end")
@@ -134,7 +135,7 @@ class HistoryEnd(_message.Message):
     LIMITED_FIELD_NUMBER: _ClassVar[int]
     reach: HistoryReach
     limited: bool
-    def __init__(self, reach: _Optional[_Union[HistoryReach, _Mapping]] = ..., limited: bool = ...) -> None: ...
+    def __init__(self, reach: _Optional[_Union[HistoryReach, _Mapping]] = ..., limited: _Optional[bool] = ...) -> None: ...
 
 class GetPastActorRequest(_message.Message):
     __slots__ = ("address", "at", "with_previous")
@@ -144,7 +145,7 @@ class GetPastActorRequest(_message.Message):
     address: str
     at: _past_point_pb2.PastPoint
     with_previous: bool
-    def __init__(self, address: _Optional[str] = ..., at: _Optional[_Union[_past_point_pb2.PastPoint, _Mapping]] = ..., with_previous: bool = ...) -> None: ...
+    def __init__(self, address: _Optional[str] = ..., at: _Optional[_Union[_past_point_pb2.PastPoint, _Mapping]] = ..., with_previous: _Optional[bool] = ...) -> None: ...
 
 class GetPastActorResponse(_message.Message):
     __slots__ = ("moment", "variables", "state", "timers", "open_handlers", "previous")
@@ -214,7 +215,7 @@ class ScriptValue(_message.Message):
     code: str
     reason: str
     cut: bool
-    def __init__(self, json: _Optional[str] = ..., code: _Optional[str] = ..., reason: _Optional[str] = ..., cut: bool = ...) -> None: ...
+    def __init__(self, json: _Optional[str] = ..., code: _Optional[str] = ..., reason: _Optional[str] = ..., cut: _Optional[bool] = ...) -> None: ...
 
 class EvaluateActorRequest(_message.Message):
     __slots__ = ("address", "expression", "at")
@@ -286,7 +287,7 @@ class ReplayEnd(_message.Message):
     failed: int
     first_failure: ScriptValue
     failed_versions: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, reach: _Optional[_Union[HistoryReach, _Mapping]] = ..., start_turn: _Optional[int] = ..., last_turn: _Optional[int] = ..., found: _Optional[_Union[HistoryStep, _Mapping]] = ..., true_at_start: bool = ..., evaluated: _Optional[int] = ..., failed: _Optional[int] = ..., first_failure: _Optional[_Union[ScriptValue, _Mapping]] = ..., failed_versions: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, reach: _Optional[_Union[HistoryReach, _Mapping]] = ..., start_turn: _Optional[int] = ..., last_turn: _Optional[int] = ..., found: _Optional[_Union[HistoryStep, _Mapping]] = ..., true_at_start: _Optional[bool] = ..., evaluated: _Optional[int] = ..., failed: _Optional[int] = ..., first_failure: _Optional[_Union[ScriptValue, _Mapping]] = ..., failed_versions: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class FindActorsRequest(_message.Message):
     __slots__ = ("namespace", "agent", "where", "select", "limit")
@@ -334,7 +335,7 @@ class FindEnd(_message.Message):
     first_failure: FoundActor
     limited: bool
     failed_versions: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, searched: _Optional[int] = ..., found: _Optional[int] = ..., failed: _Optional[int] = ..., first_failure: _Optional[_Union[FoundActor, _Mapping]] = ..., limited: bool = ..., failed_versions: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, searched: _Optional[int] = ..., found: _Optional[int] = ..., failed: _Optional[int] = ..., first_failure: _Optional[_Union[FoundActor, _Mapping]] = ..., limited: _Optional[bool] = ..., failed_versions: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class RehearseAgentRequest(_message.Message):
     __slots__ = ("manifest", "module", "bundle", "reset_memory", "address", "since", "to", "actors_max", "turns_max")
@@ -356,7 +357,7 @@ class RehearseAgentRequest(_message.Message):
     to: _past_point_pb2.PastPoint
     actors_max: int
     turns_max: int
-    def __init__(self, manifest: _Optional[str] = ..., module: _Optional[bytes] = ..., bundle: _Optional[_Union[_agent_pb2.SourceBundle, _Mapping]] = ..., reset_memory: bool = ..., address: _Optional[str] = ..., since: _Optional[_Union[_past_point_pb2.PastPoint, _Mapping]] = ..., to: _Optional[_Union[_past_point_pb2.PastPoint, _Mapping]] = ..., actors_max: _Optional[int] = ..., turns_max: _Optional[int] = ...) -> None: ...
+    def __init__(self, manifest: _Optional[str] = ..., module: _Optional[bytes] = ..., bundle: _Optional[_Union[_agent_pb2.SourceBundle, _Mapping]] = ..., reset_memory: _Optional[bool] = ..., address: _Optional[str] = ..., since: _Optional[_Union[_past_point_pb2.PastPoint, _Mapping]] = ..., to: _Optional[_Union[_past_point_pb2.PastPoint, _Mapping]] = ..., actors_max: _Optional[int] = ..., turns_max: _Optional[int] = ...) -> None: ...
 
 class RehearseAgentResponse(_message.Message):
     __slots__ = ("report",)
@@ -390,4 +391,4 @@ class ExportActorResponse(_message.Message):
     turns_left_out: int
     lacks_memory: bool
     reach_ms: int
-    def __init__(self, text: _Optional[str] = ..., turns: _Optional[int] = ..., failures: _Optional[int] = ..., turns_left_out: _Optional[int] = ..., lacks_memory: bool = ..., reach_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, text: _Optional[str] = ..., turns: _Optional[int] = ..., failures: _Optional[int] = ..., turns_left_out: _Optional[int] = ..., lacks_memory: _Optional[bool] = ..., reach_ms: _Optional[int] = ...) -> None: ...

@@ -1,7 +1,8 @@
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -21,7 +22,7 @@ class Issuer(_message.Message):
     scopes: str
     has_default_scopes: bool
     public_client_secret: str
-    def __init__(self, name: _Optional[str] = ..., url: _Optional[str] = ..., audience: _Optional[str] = ..., client_id: _Optional[str] = ..., scopes: _Optional[str] = ..., has_default_scopes: bool = ..., public_client_secret: _Optional[str] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., url: _Optional[str] = ..., audience: _Optional[str] = ..., client_id: _Optional[str] = ..., scopes: _Optional[str] = ..., has_default_scopes: _Optional[bool] = ..., public_client_secret: _Optional[str] = ...) -> None: ...
 
 class ListIssuersRequest(_message.Message):
     __slots__ = ()

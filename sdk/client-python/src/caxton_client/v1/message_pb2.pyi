@@ -4,7 +4,8 @@ from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -153,7 +154,7 @@ class SendMessageResponse(_message.Message):
     duplicate: bool
     partition: int
     frame: int
-    def __init__(self, id: _Optional[str] = ..., duplicate: bool = ..., partition: _Optional[int] = ..., frame: _Optional[int] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., duplicate: _Optional[bool] = ..., partition: _Optional[int] = ..., frame: _Optional[int] = ...) -> None: ...
 
 class AskRequest(_message.Message):
     __slots__ = ("message", "timeout_ms")
@@ -173,7 +174,7 @@ class AskResponse(_message.Message):
     duplicate: bool
     reply: Message
     reply_follows: bool
-    def __init__(self, id: _Optional[str] = ..., duplicate: bool = ..., reply: _Optional[_Union[Message, _Mapping]] = ..., reply_follows: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., duplicate: _Optional[bool] = ..., reply: _Optional[_Union[Message, _Mapping]] = ..., reply_follows: _Optional[bool] = ...) -> None: ...
 
 class MessageCall(_message.Message):
     __slots__ = ("call_id", "message", "ask", "timeout_ms", "traceparent")
@@ -187,7 +188,7 @@ class MessageCall(_message.Message):
     ask: bool
     timeout_ms: int
     traceparent: str
-    def __init__(self, call_id: _Optional[int] = ..., message: _Optional[_Union[OutgoingMessage, _Mapping]] = ..., ask: bool = ..., timeout_ms: _Optional[int] = ..., traceparent: _Optional[str] = ...) -> None: ...
+    def __init__(self, call_id: _Optional[int] = ..., message: _Optional[_Union[OutgoingMessage, _Mapping]] = ..., ask: _Optional[bool] = ..., timeout_ms: _Optional[int] = ..., traceparent: _Optional[str] = ...) -> None: ...
 
 class MessageAnswer(_message.Message):
     __slots__ = ("call_id", "sent", "replied", "failure")
@@ -303,7 +304,7 @@ class TraceMessageRequest(_message.Message):
     timeout_ms: int
     any_id: str
     newest_first: bool
-    def __init__(self, conversation_id: _Optional[str] = ..., message_id: _Optional[str] = ..., timeout_ms: _Optional[int] = ..., any_id: _Optional[str] = ..., newest_first: bool = ...) -> None: ...
+    def __init__(self, conversation_id: _Optional[str] = ..., message_id: _Optional[str] = ..., timeout_ms: _Optional[int] = ..., any_id: _Optional[str] = ..., newest_first: _Optional[bool] = ...) -> None: ...
 
 class TraceMessageResponse(_message.Message):
     __slots__ = ("events", "complete", "replay_failure", "reach_ms", "searched_from_ms")
@@ -317,7 +318,7 @@ class TraceMessageResponse(_message.Message):
     replay_failure: str
     reach_ms: int
     searched_from_ms: int
-    def __init__(self, events: _Optional[_Iterable[_Union[TraceEvent, _Mapping]]] = ..., complete: bool = ..., replay_failure: _Optional[str] = ..., reach_ms: _Optional[int] = ..., searched_from_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, events: _Optional[_Iterable[_Union[TraceEvent, _Mapping]]] = ..., complete: _Optional[bool] = ..., replay_failure: _Optional[str] = ..., reach_ms: _Optional[int] = ..., searched_from_ms: _Optional[int] = ...) -> None: ...
 
 class TraceEvent(_message.Message):
     __slots__ = ("kind", "at_ms", "partition", "frame", "message_id", "receiver", "message", "content_bytes", "cause_id", "effects", "open", "code", "reason", "attempts", "retry_at_ms", "version")
@@ -353,7 +354,7 @@ class TraceEvent(_message.Message):
     attempts: int
     retry_at_ms: int
     version: str
-    def __init__(self, kind: _Optional[_Union[TraceEventKind, str]] = ..., at_ms: _Optional[int] = ..., partition: _Optional[int] = ..., frame: _Optional[int] = ..., message_id: _Optional[str] = ..., receiver: _Optional[str] = ..., message: _Optional[_Union[Message, _Mapping]] = ..., content_bytes: _Optional[int] = ..., cause_id: _Optional[str] = ..., effects: _Optional[_Iterable[_Union[TraceEffect, _Mapping]]] = ..., open: bool = ..., code: _Optional[str] = ..., reason: _Optional[str] = ..., attempts: _Optional[int] = ..., retry_at_ms: _Optional[int] = ..., version: _Optional[str] = ...) -> None: ...
+    def __init__(self, kind: _Optional[_Union[TraceEventKind, str]] = ..., at_ms: _Optional[int] = ..., partition: _Optional[int] = ..., frame: _Optional[int] = ..., message_id: _Optional[str] = ..., receiver: _Optional[str] = ..., message: _Optional[_Union[Message, _Mapping]] = ..., content_bytes: _Optional[int] = ..., cause_id: _Optional[str] = ..., effects: _Optional[_Iterable[_Union[TraceEffect, _Mapping]]] = ..., open: _Optional[bool] = ..., code: _Optional[str] = ..., reason: _Optional[str] = ..., attempts: _Optional[int] = ..., retry_at_ms: _Optional[int] = ..., version: _Optional[str] = ...) -> None: ...
 
 class TraceEffect(_message.Message):
     __slots__ = ("kind", "name", "message_id", "bytes", "request")

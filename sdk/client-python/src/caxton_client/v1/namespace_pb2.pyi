@@ -2,7 +2,8 @@ from caxton_client.v1 import quota_pb2 as _quota_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -30,7 +31,7 @@ class Namespace(_message.Message):
     manifest: str
     changed_at_ms: int
     use: _containers.RepeatedCompositeFieldContainer[_quota_pb2.QuotaUse]
-    def __init__(self, name: _Optional[str] = ..., declared: bool = ..., description: _Optional[str] = ..., agents: _Optional[int] = ..., callers: _Optional[_Iterable[str]] = ..., subscribe_topics: _Optional[_Iterable[str]] = ..., publish_topics: _Optional[_Iterable[str]] = ..., shared_secrets: _Optional[_Iterable[str]] = ..., manifest: _Optional[str] = ..., changed_at_ms: _Optional[int] = ..., use: _Optional[_Iterable[_Union[_quota_pb2.QuotaUse, _Mapping]]] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., declared: _Optional[bool] = ..., description: _Optional[str] = ..., agents: _Optional[int] = ..., callers: _Optional[_Iterable[str]] = ..., subscribe_topics: _Optional[_Iterable[str]] = ..., publish_topics: _Optional[_Iterable[str]] = ..., shared_secrets: _Optional[_Iterable[str]] = ..., manifest: _Optional[str] = ..., changed_at_ms: _Optional[int] = ..., use: _Optional[_Iterable[_Union[_quota_pb2.QuotaUse, _Mapping]]] = ...) -> None: ...
 
 class SetNamespaceRequest(_message.Message):
     __slots__ = ("manifest", "dry_run", "must_be_new")
@@ -40,7 +41,7 @@ class SetNamespaceRequest(_message.Message):
     manifest: str
     dry_run: bool
     must_be_new: bool
-    def __init__(self, manifest: _Optional[str] = ..., dry_run: bool = ..., must_be_new: bool = ...) -> None: ...
+    def __init__(self, manifest: _Optional[str] = ..., dry_run: _Optional[bool] = ..., must_be_new: _Optional[bool] = ...) -> None: ...
 
 class SetNamespaceResponse(_message.Message):
     __slots__ = ("namespace", "changed", "before", "after")
@@ -52,7 +53,7 @@ class SetNamespaceResponse(_message.Message):
     changed: bool
     before: str
     after: str
-    def __init__(self, namespace: _Optional[_Union[Namespace, _Mapping]] = ..., changed: bool = ..., before: _Optional[str] = ..., after: _Optional[str] = ...) -> None: ...
+    def __init__(self, namespace: _Optional[_Union[Namespace, _Mapping]] = ..., changed: _Optional[bool] = ..., before: _Optional[str] = ..., after: _Optional[str] = ...) -> None: ...
 
 class GetNamespaceRequest(_message.Message):
     __slots__ = ("name",)
@@ -82,7 +83,7 @@ class DeleteNamespaceRequest(_message.Message):
     FORCE_FIELD_NUMBER: _ClassVar[int]
     name: str
     force: bool
-    def __init__(self, name: _Optional[str] = ..., force: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., force: _Optional[bool] = ...) -> None: ...
 
 class DeleteNamespaceResponse(_message.Message):
     __slots__ = ()

@@ -1,7 +1,8 @@
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -62,7 +63,7 @@ class NodeStatus(_message.Message):
     warnings: _containers.RepeatedScalarFieldContainer[str]
     history: HistoryStatus
     paused: bool
-    def __init__(self, node_id: _Optional[str] = ..., version: _Optional[str] = ..., started_at_ms: _Optional[int] = ..., ready: bool = ..., not_ready: _Optional[_Iterable[str]] = ..., workers: _Optional[int] = ..., partitions: _Optional[_Iterable[_Union[PartitionStatus, _Mapping]]] = ..., storage: _Optional[_Union[StorageStatus, _Mapping]] = ..., limits: _Optional[_Mapping[str, float]] = ..., process: _Optional[_Union[ProcessStatus, _Mapping]] = ..., warnings: _Optional[_Iterable[str]] = ..., history: _Optional[_Union[HistoryStatus, _Mapping]] = ..., paused: bool = ...) -> None: ...
+    def __init__(self, node_id: _Optional[str] = ..., version: _Optional[str] = ..., started_at_ms: _Optional[int] = ..., ready: _Optional[bool] = ..., not_ready: _Optional[_Iterable[str]] = ..., workers: _Optional[int] = ..., partitions: _Optional[_Iterable[_Union[PartitionStatus, _Mapping]]] = ..., storage: _Optional[_Union[StorageStatus, _Mapping]] = ..., limits: _Optional[_Mapping[str, float]] = ..., process: _Optional[_Union[ProcessStatus, _Mapping]] = ..., warnings: _Optional[_Iterable[str]] = ..., history: _Optional[_Union[HistoryStatus, _Mapping]] = ..., paused: _Optional[bool] = ...) -> None: ...
 
 class HistoryStatus(_message.Message):
     __slots__ = ("since_ms", "keep_ms", "bytes", "bytes_max")
@@ -146,7 +147,7 @@ class PartitionStatus(_message.Message):
     turns_replayed: int
     recovered_pending: int
     sleeping_actors: int
-    def __init__(self, partition: _Optional[int] = ..., worker: _Optional[int] = ..., ready: bool = ..., epoch: _Optional[int] = ..., frame: _Optional[int] = ..., actors: _Optional[int] = ..., pending_messages: _Optional[int] = ..., dead_letters: _Optional[int] = ..., turns: _Optional[int] = ..., turns_failed: _Optional[int] = ..., turns_replayed: _Optional[int] = ..., recovered_pending: _Optional[int] = ..., sleeping_actors: _Optional[int] = ...) -> None: ...
+    def __init__(self, partition: _Optional[int] = ..., worker: _Optional[int] = ..., ready: _Optional[bool] = ..., epoch: _Optional[int] = ..., frame: _Optional[int] = ..., actors: _Optional[int] = ..., pending_messages: _Optional[int] = ..., dead_letters: _Optional[int] = ..., turns: _Optional[int] = ..., turns_failed: _Optional[int] = ..., turns_replayed: _Optional[int] = ..., recovered_pending: _Optional[int] = ..., sleeping_actors: _Optional[int] = ...) -> None: ...
 
 class StorageStatus(_message.Message):
     __slots__ = ("engine", "directory", "bytes", "bytes_max", "fsyncs", "commits", "full", "clean_start", "durability", "durability_verified", "total_bytes", "total_bytes_max")
@@ -174,7 +175,7 @@ class StorageStatus(_message.Message):
     durability_verified: bool
     total_bytes: int
     total_bytes_max: int
-    def __init__(self, engine: _Optional[str] = ..., directory: _Optional[str] = ..., bytes: _Optional[int] = ..., bytes_max: _Optional[int] = ..., fsyncs: _Optional[int] = ..., commits: _Optional[int] = ..., full: bool = ..., clean_start: bool = ..., durability: _Optional[str] = ..., durability_verified: bool = ..., total_bytes: _Optional[int] = ..., total_bytes_max: _Optional[int] = ...) -> None: ...
+    def __init__(self, engine: _Optional[str] = ..., directory: _Optional[str] = ..., bytes: _Optional[int] = ..., bytes_max: _Optional[int] = ..., fsyncs: _Optional[int] = ..., commits: _Optional[int] = ..., full: _Optional[bool] = ..., clean_start: _Optional[bool] = ..., durability: _Optional[str] = ..., durability_verified: _Optional[bool] = ..., total_bytes: _Optional[int] = ..., total_bytes_max: _Optional[int] = ...) -> None: ...
 
 class GetConfigRequest(_message.Message):
     __slots__ = ()
@@ -196,7 +197,7 @@ class Setting(_message.Message):
     value: str
     source: str
     reloadable: bool
-    def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ..., source: _Optional[str] = ..., reloadable: bool = ...) -> None: ...
+    def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ..., source: _Optional[str] = ..., reloadable: _Optional[bool] = ...) -> None: ...
 
 class ReloadConfigRequest(_message.Message):
     __slots__ = ()

@@ -2,7 +2,8 @@ from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -51,7 +52,7 @@ class RehearsalReport(_message.Message):
     out_of_time: bool
     reach_ms: int
     findings: _containers.RepeatedCompositeFieldContainer[RehearsalFinding]
-    def __init__(self, done: bool = ..., actors: _Optional[int] = ..., turns_compared: _Optional[int] = ..., turns_not_compared: _Optional[int] = ..., new_failures: _Optional[int] = ..., fixed_failures: _Optional[int] = ..., different_turns: _Optional[int] = ..., ends: _Optional[int] = ..., restarts: _Optional[int] = ..., actors_without_memory: _Optional[int] = ..., fuel_before: _Optional[int] = ..., fuel_after: _Optional[int] = ..., out_of_time: bool = ..., reach_ms: _Optional[int] = ..., findings: _Optional[_Iterable[_Union[RehearsalFinding, _Mapping]]] = ...) -> None: ...
+    def __init__(self, done: _Optional[bool] = ..., actors: _Optional[int] = ..., turns_compared: _Optional[int] = ..., turns_not_compared: _Optional[int] = ..., new_failures: _Optional[int] = ..., fixed_failures: _Optional[int] = ..., different_turns: _Optional[int] = ..., ends: _Optional[int] = ..., restarts: _Optional[int] = ..., actors_without_memory: _Optional[int] = ..., fuel_before: _Optional[int] = ..., fuel_after: _Optional[int] = ..., out_of_time: _Optional[bool] = ..., reach_ms: _Optional[int] = ..., findings: _Optional[_Iterable[_Union[RehearsalFinding, _Mapping]]] = ...) -> None: ...
 
 class RehearsalFinding(_message.Message):
     __slots__ = ("kind", "address", "turn", "input", "text", "changes")

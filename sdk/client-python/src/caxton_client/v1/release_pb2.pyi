@@ -2,7 +2,8 @@ from caxton_client.v1 import actor_pb2 as _actor_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -116,7 +117,7 @@ class RollBackAgentRequest(_message.Message):
     to: str
     restore: bool
     allow_expiry: bool
-    def __init__(self, namespace: _Optional[str] = ..., name: _Optional[str] = ..., to: _Optional[str] = ..., restore: bool = ..., allow_expiry: bool = ...) -> None: ...
+    def __init__(self, namespace: _Optional[str] = ..., name: _Optional[str] = ..., to: _Optional[str] = ..., restore: _Optional[bool] = ..., allow_expiry: _Optional[bool] = ...) -> None: ...
 
 class RollBackAgentResponse(_message.Message):
     __slots__ = ("version", "previous_version", "changed", "actors_returning", "staying", "restore")
@@ -132,7 +133,7 @@ class RollBackAgentResponse(_message.Message):
     actors_returning: int
     staying: _containers.RepeatedCompositeFieldContainer[StayingActors]
     restore: RestoredActors
-    def __init__(self, version: _Optional[str] = ..., previous_version: _Optional[str] = ..., changed: bool = ..., actors_returning: _Optional[int] = ..., staying: _Optional[_Iterable[_Union[StayingActors, _Mapping]]] = ..., restore: _Optional[_Union[RestoredActors, _Mapping]] = ...) -> None: ...
+    def __init__(self, version: _Optional[str] = ..., previous_version: _Optional[str] = ..., changed: _Optional[bool] = ..., actors_returning: _Optional[int] = ..., staying: _Optional[_Iterable[_Union[StayingActors, _Mapping]]] = ..., restore: _Optional[_Union[RestoredActors, _Mapping]] = ...) -> None: ...
 
 class GetRolloutRequest(_message.Message):
     __slots__ = ("namespace", "name")
@@ -220,7 +221,7 @@ class PinActorResponse(_message.Message):
     RESTORES_FIELD_NUMBER: _ClassVar[int]
     actor: _actor_pb2.Actor
     restores: bool
-    def __init__(self, actor: _Optional[_Union[_actor_pb2.Actor, _Mapping]] = ..., restores: bool = ...) -> None: ...
+    def __init__(self, actor: _Optional[_Union[_actor_pb2.Actor, _Mapping]] = ..., restores: _Optional[bool] = ...) -> None: ...
 
 class UnpinActorRequest(_message.Message):
     __slots__ = ("address",)
@@ -234,4 +235,4 @@ class UnpinActorResponse(_message.Message):
     RESTORES_FIELD_NUMBER: _ClassVar[int]
     actor: _actor_pb2.Actor
     restores: bool
-    def __init__(self, actor: _Optional[_Union[_actor_pb2.Actor, _Mapping]] = ..., restores: bool = ...) -> None: ...
+    def __init__(self, actor: _Optional[_Union[_actor_pb2.Actor, _Mapping]] = ..., restores: _Optional[bool] = ...) -> None: ...

@@ -1,7 +1,8 @@
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -89,4 +90,4 @@ class StateChange(_message.Message):
     message_id: str
     sender: str
     performative: str
-    def __init__(self, key: _Optional[str] = ..., value: _Optional[bytes] = ..., deleted: bool = ..., at_ms: _Optional[int] = ..., frame: _Optional[int] = ..., message_id: _Optional[str] = ..., sender: _Optional[str] = ..., performative: _Optional[str] = ...) -> None: ...
+    def __init__(self, key: _Optional[str] = ..., value: _Optional[bytes] = ..., deleted: _Optional[bool] = ..., at_ms: _Optional[int] = ..., frame: _Optional[int] = ..., message_id: _Optional[str] = ..., sender: _Optional[str] = ..., performative: _Optional[str] = ...) -> None: ...

@@ -2,7 +2,8 @@ from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -45,7 +46,7 @@ class ServeTasksRequest(_message.Message):
     reports: _containers.RepeatedCompositeFieldContainer[TaskReport]
     draining: bool
     done: bool
-    def __init__(self, namespace: _Optional[str] = ..., queue: _Optional[str] = ..., program: _Optional[str] = ..., stream: _Optional[int] = ..., slots: _Optional[int] = ..., queue_slots: _Optional[int] = ..., lease_ms: _Optional[int] = ..., held: _Optional[_Iterable[str]] = ..., reports: _Optional[_Iterable[_Union[TaskReport, _Mapping]]] = ..., draining: bool = ..., done: bool = ...) -> None: ...
+    def __init__(self, namespace: _Optional[str] = ..., queue: _Optional[str] = ..., program: _Optional[str] = ..., stream: _Optional[int] = ..., slots: _Optional[int] = ..., queue_slots: _Optional[int] = ..., lease_ms: _Optional[int] = ..., held: _Optional[_Iterable[str]] = ..., reports: _Optional[_Iterable[_Union[TaskReport, _Mapping]]] = ..., draining: _Optional[bool] = ..., done: _Optional[bool] = ...) -> None: ...
 
 class TaskReport(_message.Message):
     __slots__ = ("lease", "kind", "content_type", "content", "error")

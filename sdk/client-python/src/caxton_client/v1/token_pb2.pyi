@@ -1,7 +1,8 @@
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -81,7 +82,7 @@ class RevokeTokenRequest(_message.Message):
     name: str
     keep_newest: bool
     even_last: bool
-    def __init__(self, name: _Optional[str] = ..., keep_newest: bool = ..., even_last: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., keep_newest: _Optional[bool] = ..., even_last: _Optional[bool] = ...) -> None: ...
 
 class RevokeTokenResponse(_message.Message):
     __slots__ = ("revoked",)
