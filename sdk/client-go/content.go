@@ -33,14 +33,21 @@ func encode(content any) ([]byte, string, error) {
 		return value, "application/octet-stream", nil
 	}
 	encoded, err := json.Marshal(content)
-	// Each loss leaves one of these traces, so most contents need no second walk.
-	if err == nil && (bytes.Contains(encoded, []byte("{}")) || bytes.Contains(encoded, []byte(`\ufffd`))) {
+	if err == nil && hasTraceOfLoss(encoded) {
 		err = findLoss(reflect.ValueOf(content), 0)
 	}
 	if err != nil {
 		return nil, "", fmt.Errorf("the content can't be sent as JSON (%w): %w", Code("INVALID_CONTENT"), err)
 	}
 	return encoded, "application/json", nil
+}
+
+// hasTraceOfLoss looks for the traces that each loss leaves, so that most contents need no second walk.
+// The replacement character is escaped only in a build with GOEXPERIMENT=nojsonv2.
+func hasTraceOfLoss(encoded []byte) bool {
+	return bytes.Contains(encoded, []byte("{}")) ||
+		bytes.Contains(encoded, []byte("\ufffd")) ||
+		bytes.Contains(encoded, []byte(`\ufffd`))
 }
 
 // depthMax ends the walk in a cycle through fields that JSON leaves out. It is the depth that [json.Unmarshal] takes.

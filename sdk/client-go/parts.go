@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"google.golang.org/grpc/codes"
 
 	"caxton/client/caxtonv1"
@@ -30,7 +30,7 @@ func (c *Client) askWithParts(ctx context.Context, out *outgoing) (*Reply, error
 	defer cancel()
 
 	message := out.message
-	message.Id = cmp.Or(message.Id, uuid.NewString())
+	message.Id = cmp.Or(message.Id, uuid.NewV4().String())
 	message.ConversationId = cmp.Or(message.ConversationId, message.Id)
 	events, err := c.subscribe(ctx, out.end, &caxtonv1.SubscribeMessagesRequest{
 		ConversationId: message.ConversationId,

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Builds an agent: build.sh [agent.go [agent.wasm]]
-# Needs Go 1.26; nothing is fetched. The same compiler gives the same bytes.
+# Needs Go 1.27; nothing is fetched. The same compiler gives the same bytes.
 set -eu
 kit=$(cd "$(dirname "$0")" && pwd)
 target=$(realpath -m "${2:-agent.wasm}")

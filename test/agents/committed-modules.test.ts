@@ -61,7 +61,7 @@ const C_TOOLS = [
 ] as const;
 const BUILDS = [
   { source: "agent.c", script: "sdk/c/build.sh", tools: C_TOOLS },
-  { source: "agent.go", script: "sdk/go/build.sh", tools: [["go", "go1.26.8"]] as const },
+  { source: "agent.go", script: "sdk/go/build.sh", tools: [["go", "go1.27.5"]] as const },
   { source: "agent.rs", script: "sdk/rust/build.sh", tools: [[RUSTC, "1.63.0"]] as const },
   {
     source: "component.c",

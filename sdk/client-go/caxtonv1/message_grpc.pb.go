@@ -45,35 +45,35 @@ type MessageServiceClient interface {
 	// Carries batches of sends and asks, and their answers as they become ready. Over gRPC only.
 	//
 	// The node:
-	//   - sends `limits` at once, in a first response without answers.
-	//   - treats each call like a SendMessage or an Ask with the metadata of the stream: the same permissions, rates,
-	//     quotas, audit and errors. Each call gets one answer. A failed call does not end the stream.
-	//   - passes the calls to each receiver in the order in which they were written. A call waits up to 5 s for a full
-	//     mailbox before it is refused. The node does not hold calls back for an earlier one that it has refused.
-	//   - stops reading while the stream has `calls_max` unanswered calls, or too many bytes in calls or unread answers.
-	//   - ends the stream with OK when the client has closed its side and all calls are answered.
-	//   - fails all further calls with NOT_READY when it stops, and with UNAUTHENTICATED when the token has expired or is
-	//     revoked. It still answers the earlier calls, and then ends the stream with that error.
-	//   - ends the stream with an error if a request is malformed or exceeds the limits of a batch. It takes no compression.
+	// - sends `limits` at once, in a first response without answers.
+	// - treats each call like a SendMessage or an Ask with the metadata of the stream: the same permissions, rates,
+	//   quotas, audit and errors. Each call gets one answer. A failed call does not end the stream.
+	// - passes the calls to each receiver in the order in which they were written. A call waits up to 5 s for a full
+	//   mailbox before it is refused. The node does not hold calls back for an earlier one that it has refused.
+	// - stops reading while the stream has `calls_max` unanswered calls, or too many bytes in calls or unread answers.
+	// - ends the stream with OK when the client has closed its side and all calls are answered.
+	// - fails all further calls with NOT_READY when it stops, and with UNAUTHENTICATED when the token has expired or is
+	//   revoked. It still answers the earlier calls, and then ends the stream with that error.
+	// - ends the stream with an error if a request is malformed or exceeds the limits of a batch. It takes no compression.
 	//
 	// A client library:
-	//  1. makes a single call if it has no stream and no other send or ask in flight. Otherwise it queues the call, and
-	//     opens a stream if it has none.
-	//  2. writes the queued calls in order as soon as `limits` has arrived and allows it. It never waits to fill a batch. A
-	//     call that alone exceeds `batch_bytes_max` goes as a single call, which gets the error.
-	//  3. holds back the calls to a receiver while an earlier call to it is a single send in flight, or waits for its
-	//     repeat. Then it queues them in their first order.
-	//  4. handles `failure` like the error of a single call, and repeats the call by the same rules. If the stream ends,
-	//     each unanswered call has failed with the stream's status, or with UNAVAILABLE if that is OK.
-	//  5. times calls out itself, and sets no deadline on the stream. A written call counts against `calls_max` until its
-	//     answer arrives, also if nobody waits for it any more.
-	//  6. closes its side when the next call needs another node or another token, or when the stream has been idle for a
-	//     few seconds at most. It still reads the remaining answers.
-	//  7. makes single calls for a minute, beginning with the queued ones, if `limits` has not arrived after 2 s, or if the
-	//     stream ends before that without the trailer "caxton-error-bin" and not with UNAVAILABLE. The server is then an
-	//     older one, or a proxy can't stream.
-	//  8. takes the ids that it generates from series (see OutgoingMessage.id), also for single calls. It keeps free series
-	//     for each receiver. A call takes one, or a new one, when it is first written, and puts it back only on success.
+	// 1. makes a single call if it has no stream and no other send or ask in flight. Otherwise it queues the call, and
+	//    opens a stream if it has none.
+	// 2. writes the queued calls in order as soon as `limits` has arrived and allows it. It never waits to fill a batch. A
+	//    call that alone exceeds `batch_bytes_max` goes as a single call, which gets the error.
+	// 3. holds back the calls to a receiver while an earlier call to it is a single send in flight, or waits for its
+	//    repeat. Then it queues them in their first order.
+	// 4. handles `failure` like the error of a single call, and repeats the call by the same rules. If the stream ends,
+	//    each unanswered call has failed with the stream's status, or with UNAVAILABLE if that is OK.
+	// 5. times calls out itself, and sets no deadline on the stream. A written call counts against `calls_max` until its
+	//    answer arrives, also if nobody waits for it any more.
+	// 6. closes its side when the next call needs another node or another token, or when the stream has been idle for a
+	//    few seconds at most. It still reads the remaining answers.
+	// 7. makes single calls for a minute, beginning with the queued ones, if `limits` has not arrived after 2 s, or if the
+	//    stream ends before that without the trailer "caxton-error-bin" and not with UNAVAILABLE. The server is then an
+	//    older one, or a proxy can't stream.
+	// 8. takes the ids that it generates from series (see OutgoingMessage.id), also for single calls. It keeps free series
+	//    for each receiver. A call takes one, or a new one, when it is first written, and puts it back only on success.
 	ExchangeMessages(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ExchangeMessagesRequest, ExchangeMessagesResponse], error)
 	// Sends messages as they become durable: new ones, or all after the resume token.
 	SubscribeMessages(ctx context.Context, in *SubscribeMessagesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[SubscribeMessagesResponse], error)
@@ -189,35 +189,35 @@ type MessageServiceServer interface {
 	// Carries batches of sends and asks, and their answers as they become ready. Over gRPC only.
 	//
 	// The node:
-	//   - sends `limits` at once, in a first response without answers.
-	//   - treats each call like a SendMessage or an Ask with the metadata of the stream: the same permissions, rates,
-	//     quotas, audit and errors. Each call gets one answer. A failed call does not end the stream.
-	//   - passes the calls to each receiver in the order in which they were written. A call waits up to 5 s for a full
-	//     mailbox before it is refused. The node does not hold calls back for an earlier one that it has refused.
-	//   - stops reading while the stream has `calls_max` unanswered calls, or too many bytes in calls or unread answers.
-	//   - ends the stream with OK when the client has closed its side and all calls are answered.
-	//   - fails all further calls with NOT_READY when it stops, and with UNAUTHENTICATED when the token has expired or is
-	//     revoked. It still answers the earlier calls, and then ends the stream with that error.
-	//   - ends the stream with an error if a request is malformed or exceeds the limits of a batch. It takes no compression.
+	// - sends `limits` at once, in a first response without answers.
+	// - treats each call like a SendMessage or an Ask with the metadata of the stream: the same permissions, rates,
+	//   quotas, audit and errors. Each call gets one answer. A failed call does not end the stream.
+	// - passes the calls to each receiver in the order in which they were written. A call waits up to 5 s for a full
+	//   mailbox before it is refused. The node does not hold calls back for an earlier one that it has refused.
+	// - stops reading while the stream has `calls_max` unanswered calls, or too many bytes in calls or unread answers.
+	// - ends the stream with OK when the client has closed its side and all calls are answered.
+	// - fails all further calls with NOT_READY when it stops, and with UNAUTHENTICATED when the token has expired or is
+	//   revoked. It still answers the earlier calls, and then ends the stream with that error.
+	// - ends the stream with an error if a request is malformed or exceeds the limits of a batch. It takes no compression.
 	//
 	// A client library:
-	//  1. makes a single call if it has no stream and no other send or ask in flight. Otherwise it queues the call, and
-	//     opens a stream if it has none.
-	//  2. writes the queued calls in order as soon as `limits` has arrived and allows it. It never waits to fill a batch. A
-	//     call that alone exceeds `batch_bytes_max` goes as a single call, which gets the error.
-	//  3. holds back the calls to a receiver while an earlier call to it is a single send in flight, or waits for its
-	//     repeat. Then it queues them in their first order.
-	//  4. handles `failure` like the error of a single call, and repeats the call by the same rules. If the stream ends,
-	//     each unanswered call has failed with the stream's status, or with UNAVAILABLE if that is OK.
-	//  5. times calls out itself, and sets no deadline on the stream. A written call counts against `calls_max` until its
-	//     answer arrives, also if nobody waits for it any more.
-	//  6. closes its side when the next call needs another node or another token, or when the stream has been idle for a
-	//     few seconds at most. It still reads the remaining answers.
-	//  7. makes single calls for a minute, beginning with the queued ones, if `limits` has not arrived after 2 s, or if the
-	//     stream ends before that without the trailer "caxton-error-bin" and not with UNAVAILABLE. The server is then an
-	//     older one, or a proxy can't stream.
-	//  8. takes the ids that it generates from series (see OutgoingMessage.id), also for single calls. It keeps free series
-	//     for each receiver. A call takes one, or a new one, when it is first written, and puts it back only on success.
+	// 1. makes a single call if it has no stream and no other send or ask in flight. Otherwise it queues the call, and
+	//    opens a stream if it has none.
+	// 2. writes the queued calls in order as soon as `limits` has arrived and allows it. It never waits to fill a batch. A
+	//    call that alone exceeds `batch_bytes_max` goes as a single call, which gets the error.
+	// 3. holds back the calls to a receiver while an earlier call to it is a single send in flight, or waits for its
+	//    repeat. Then it queues them in their first order.
+	// 4. handles `failure` like the error of a single call, and repeats the call by the same rules. If the stream ends,
+	//    each unanswered call has failed with the stream's status, or with UNAVAILABLE if that is OK.
+	// 5. times calls out itself, and sets no deadline on the stream. A written call counts against `calls_max` until its
+	//    answer arrives, also if nobody waits for it any more.
+	// 6. closes its side when the next call needs another node or another token, or when the stream has been idle for a
+	//    few seconds at most. It still reads the remaining answers.
+	// 7. makes single calls for a minute, beginning with the queued ones, if `limits` has not arrived after 2 s, or if the
+	//    stream ends before that without the trailer "caxton-error-bin" and not with UNAVAILABLE. The server is then an
+	//    older one, or a proxy can't stream.
+	// 8. takes the ids that it generates from series (see OutgoingMessage.id), also for single calls. It keeps free series
+	//    for each receiver. A call takes one, or a new one, when it is first written, and puts it back only on success.
 	ExchangeMessages(grpc.BidiStreamingServer[ExchangeMessagesRequest, ExchangeMessagesResponse]) error
 	// Sends messages as they become durable: new ones, or all after the resume token.
 	SubscribeMessages(*SubscribeMessagesRequest, grpc.ServerStreamingServer[SubscribeMessagesResponse]) error

@@ -35,33 +35,33 @@ type TaskServiceClient interface {
 	// A lease is the program's right to make one attempt at a task. It outlasts streams and nodes.
 	//
 	// The node:
-	//   - answers the first request at once, and sends a response at least every `heartbeat_ms`, which may be empty.
-	//   - sends a task only while the program has a free slot. A lease takes a slot from its task, or from its first mention in
-	//     `held`, until its final report. A program that has been silent for three heartbeats gets no tasks.
-	//   - answers each lease in `held` with `renewed` or `stop`, and each final report with `accepted` or `refused`. An answer
-	//     can take long while a partition moves. It also sends `stop` unasked, and renews the leases itself while it does not
-	//     read the stream.
-	//   - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
-	//   - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
-	//     its rights. It takes no compression.
+	// - answers the first request at once, and sends a response at least every `heartbeat_ms`, which may be empty.
+	// - sends a task only while the program has a free slot. A lease takes a slot from its task, or from its first mention in
+	//   `held`, until its final report. A program that has been silent for three heartbeats gets no tasks.
+	// - answers each lease in `held` with `renewed` or `stop`, and each final report with `accepted` or `refused`. An answer
+	//   can take long while a partition moves. It also sends `stop` unasked, and renews the leases itself while it does not
+	//   read the stream.
+	// - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
+	// - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
+	//   its rights. It takes no compression.
 	//
 	// A client library:
-	//  1. sends a request with `held` every `heartbeat_ms`, also if the list is empty.
-	//  2. writes one final report for each lease, also after `stop`, and keeps it until `accepted` or `refused`. It replaces
-	//     a result above `result_bytes_max` with REJECTED. A request has at most 1,000 reports, and at most 1 MiB of contents
-	//     unless they are all of one lease.
-	//  3. aborts a handler at `stop`, and when `lease_ms` have passed since its task or its newest `renewed` arrived. If the
-	//     handler ends after any abort, the report is INTERRUPTED, also for a result or a rejection. It starts no
-	//     handler for a task that may have arrived more than half of `lease_ms` ago, such as while the program was frozen,
-	//     unless the lease has been renewed since. It waits for that renewal, or ends the stream and ignores its tasks. A
-	//     task that has not begun is INTERRUPTED only after `stop`. A program that aborts keeps it in `held` until `done`.
-	//  4. opens another stream, to any node, when the stream ends or has brought no response for half of `lease_ms`. It
-	//     ignores the old stream from then on, and writes the unanswered final reports again. It gives up only if the error
-	//     is neither retryable nor one of the connection, and a new token does not help.
-	//  5. stops by setting `draining`. When all final reports are answered, it sends `done` and closes its side, and starts no
-	//     further task. If no node answers in time, it ends the stream without `done`.
-	//  6. keeps the newest progress of each attempt, because a node may die before it has stored it. It writes that progress
-	//     again on each new stream, once, and before the attempt's unanswered final report. A SUCCEEDED report needs none.
+	// 1. sends a request with `held` every `heartbeat_ms`, also if the list is empty.
+	// 2. writes one final report for each lease, also after `stop`, and keeps it until `accepted` or `refused`. It replaces
+	//    a result above `result_bytes_max` with REJECTED. A request has at most 1,000 reports, and at most 1 MiB of contents
+	//    unless they are all of one lease.
+	// 3. aborts a handler at `stop`, and when `lease_ms` have passed since its task or its newest `renewed` arrived. If the
+	//    handler ends after any abort, the report is INTERRUPTED, also for a result or a rejection. It starts no
+	//    handler for a task that may have arrived more than half of `lease_ms` ago, such as while the program was frozen,
+	//    unless the lease has been renewed since. It waits for that renewal, or ends the stream and ignores its tasks. A
+	//    task that has not begun is INTERRUPTED only after `stop`. A program that aborts keeps it in `held` until `done`.
+	// 4. opens another stream, to any node, when the stream ends or has brought no response for half of `lease_ms`. It
+	//    ignores the old stream from then on, and writes the unanswered final reports again. It gives up only if the error
+	//    is neither retryable nor one of the connection, and a new token does not help.
+	// 5. stops by setting `draining`. When all final reports are answered, it sends `done` and closes its side, and starts no
+	//    further task. If no node answers in time, it ends the stream without `done`.
+	// 6. keeps the newest progress of each attempt, because a node may die before it has stored it. It writes that progress
+	//    again on each new stream, once, and before the attempt's unanswered final report. A SUCCEEDED report needs none.
 	ServeTasks(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ServeTasksRequest, ServeTasksResponse], error)
 	// Lists the queues that have tasks or programs.
 	ListQueues(ctx context.Context, in *ListQueuesRequest, opts ...grpc.CallOption) (*ListQueuesResponse, error)
@@ -121,33 +121,33 @@ type TaskServiceServer interface {
 	// A lease is the program's right to make one attempt at a task. It outlasts streams and nodes.
 	//
 	// The node:
-	//   - answers the first request at once, and sends a response at least every `heartbeat_ms`, which may be empty.
-	//   - sends a task only while the program has a free slot. A lease takes a slot from its task, or from its first mention in
-	//     `held`, until its final report. A program that has been silent for three heartbeats gets no tasks.
-	//   - answers each lease in `held` with `renewed` or `stop`, and each final report with `accepted` or `refused`. An answer
-	//     can take long while a partition moves. It also sends `stop` unasked, and renews the leases itself while it does not
-	//     read the stream.
-	//   - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
-	//   - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
-	//     its rights. It takes no compression.
+	// - answers the first request at once, and sends a response at least every `heartbeat_ms`, which may be empty.
+	// - sends a task only while the program has a free slot. A lease takes a slot from its task, or from its first mention in
+	//   `held`, until its final report. A program that has been silent for three heartbeats gets no tasks.
+	// - answers each lease in `held` with `renewed` or `stop`, and each final report with `accepted` or `refused`. An answer
+	//   can take long while a partition moves. It also sends `stop` unasked, and renews the leases itself while it does not
+	//   read the stream.
+	// - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
+	// - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
+	//   its rights. It takes no compression.
 	//
 	// A client library:
-	//  1. sends a request with `held` every `heartbeat_ms`, also if the list is empty.
-	//  2. writes one final report for each lease, also after `stop`, and keeps it until `accepted` or `refused`. It replaces
-	//     a result above `result_bytes_max` with REJECTED. A request has at most 1,000 reports, and at most 1 MiB of contents
-	//     unless they are all of one lease.
-	//  3. aborts a handler at `stop`, and when `lease_ms` have passed since its task or its newest `renewed` arrived. If the
-	//     handler ends after any abort, the report is INTERRUPTED, also for a result or a rejection. It starts no
-	//     handler for a task that may have arrived more than half of `lease_ms` ago, such as while the program was frozen,
-	//     unless the lease has been renewed since. It waits for that renewal, or ends the stream and ignores its tasks. A
-	//     task that has not begun is INTERRUPTED only after `stop`. A program that aborts keeps it in `held` until `done`.
-	//  4. opens another stream, to any node, when the stream ends or has brought no response for half of `lease_ms`. It
-	//     ignores the old stream from then on, and writes the unanswered final reports again. It gives up only if the error
-	//     is neither retryable nor one of the connection, and a new token does not help.
-	//  5. stops by setting `draining`. When all final reports are answered, it sends `done` and closes its side, and starts no
-	//     further task. If no node answers in time, it ends the stream without `done`.
-	//  6. keeps the newest progress of each attempt, because a node may die before it has stored it. It writes that progress
-	//     again on each new stream, once, and before the attempt's unanswered final report. A SUCCEEDED report needs none.
+	// 1. sends a request with `held` every `heartbeat_ms`, also if the list is empty.
+	// 2. writes one final report for each lease, also after `stop`, and keeps it until `accepted` or `refused`. It replaces
+	//    a result above `result_bytes_max` with REJECTED. A request has at most 1,000 reports, and at most 1 MiB of contents
+	//    unless they are all of one lease.
+	// 3. aborts a handler at `stop`, and when `lease_ms` have passed since its task or its newest `renewed` arrived. If the
+	//    handler ends after any abort, the report is INTERRUPTED, also for a result or a rejection. It starts no
+	//    handler for a task that may have arrived more than half of `lease_ms` ago, such as while the program was frozen,
+	//    unless the lease has been renewed since. It waits for that renewal, or ends the stream and ignores its tasks. A
+	//    task that has not begun is INTERRUPTED only after `stop`. A program that aborts keeps it in `held` until `done`.
+	// 4. opens another stream, to any node, when the stream ends or has brought no response for half of `lease_ms`. It
+	//    ignores the old stream from then on, and writes the unanswered final reports again. It gives up only if the error
+	//    is neither retryable nor one of the connection, and a new token does not help.
+	// 5. stops by setting `draining`. When all final reports are answered, it sends `done` and closes its side, and starts no
+	//    further task. If no node answers in time, it ends the stream without `done`.
+	// 6. keeps the newest progress of each attempt, because a node may die before it has stored it. It writes that progress
+	//    again on each new stream, once, and before the attempt's unanswered final report. A SUCCEEDED report needs none.
 	ServeTasks(grpc.BidiStreamingServer[ServeTasksRequest, ServeTasksResponse]) error
 	// Lists the queues that have tasks or programs.
 	ListQueues(context.Context, *ListQueuesRequest) (*ListQueuesResponse, error)
