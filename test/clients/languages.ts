@@ -35,7 +35,13 @@ export interface Language {
 const PYTHON = ["env", "GRPC_VERBOSITY=ERROR", "venv/bin/python", "-W", "error"];
 
 /** The optimizing compiler takes more time than it saves in so short a run. */
-const JAVA = ["java", "-XX:TieredStopAtLevel=1", "-cp", ".:target/dependency/*"];
+const JAVA = [
+  "java",
+  "-XX:TieredStopAtLevel=1",
+  "--enable-native-access=ALL-UNNAMED",
+  "-cp",
+  ".:target/dependency/*",
+];
 
 const ALL: readonly Language[] = [
   {
@@ -70,7 +76,7 @@ const ALL: readonly Language[] = [
   {
     name: "java",
     library: "java",
-    driver: [...JAVA, "Driver"],
+    driver: [...JAVA, "shop.Driver"],
     example: ["Example.java", [...JAVA, "Example"]],
     taskExample: [...JAVA, "Shout"],
   },

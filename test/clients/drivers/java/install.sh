@@ -4,4 +4,4 @@ set -eu
 rm -rf "$CACHE/maven/caxton/caxton-client/"[0-9]*
 mvn --batch-mode --quiet "-Dmaven.repo.local=$CACHE/maven" org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies
 # The driver reads JSON with Gson, which comes with gRPC.
-javac -Xlint:all -Werror -cp 'target/dependency/*' Driver.java Example.java Shout.java
+javac -Xlint:all -Werror -cp 'target/dependency/*' shop/Driver.java Example.java Shout.java

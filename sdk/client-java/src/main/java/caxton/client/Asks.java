@@ -90,7 +90,7 @@ final class Asks {
       CompletableFuture<AskResponse> reply,
       Consumer<Content> onPart) {
     reply.whenComplete(
-        (value, failure) -> {
+        (_, failure) -> {
           if (failure != null) {
             events.close();
           }

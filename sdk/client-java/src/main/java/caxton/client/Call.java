@@ -256,7 +256,7 @@ final class Call {
               }
               attemptStartMs = System.currentTimeMillis();
               CompletableFuture<T> outcome = node.map(attempt).orElseGet(this::unreached);
-              result.whenComplete((value, failure) -> outcome.cancel(true));
+              result.whenComplete((_, _) -> outcome.cancel(true));
               outcome.whenComplete(
                   (value, failure) -> {
                     if (failure instanceof CaxtonException ours) {
@@ -269,7 +269,7 @@ final class Call {
                   });
             })
         .whenComplete(
-            (nothing, bug) -> {
+            (_, bug) -> {
               if (bug != null) {
                 result.completeExceptionally(bug.getCause());
               }
@@ -284,7 +284,7 @@ final class Call {
 
   private <T> CompletableFuture<T> unreached() {
     Status status = Status.UNAVAILABLE.withDescription("No connection in time");
-    String last = tried.stream().reduce((earlier, later) -> later).orElseThrow();
+    String last = tried.stream().reduce((_, later) -> later).orElseThrow();
     return CompletableFuture.failedFuture(
         exception(Failures.onTheWay(status, last, false), status, false));
   }

@@ -92,7 +92,7 @@ public final class CaxtonClient implements AutoCloseable {
                 reply.completeExceptionally(failure);
               }
             });
-    reply.whenComplete((value, failure) -> task.cancel(reply.isCancelled()));
+    reply.whenComplete((_, _) -> task.cancel(reply.isCancelled()));
     return reply;
   }
 

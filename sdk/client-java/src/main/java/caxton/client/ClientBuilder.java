@@ -139,7 +139,7 @@ public final class ClientBuilder {
   }
 
   private ChannelCredentials credentials() {
-    if (!endpoints.get(0).usesTls()) {
+    if (!endpoints.getFirst().usesTls()) {
       if (cert != null) {
         throw new IllegalArgumentException(
             "A client certificate needs TLS: begin the endpoints with https://.");

@@ -52,7 +52,7 @@ final class Connection {
   /** Runs {@code onClose} if the client is closed before {@code call} is done. */
   void track(CompletableFuture<?> call, Runnable onClose) {
     inFlight.add(onClose);
-    call.whenComplete((result, failure) -> inFlight.remove(onClose));
+    call.whenComplete((_, _) -> inFlight.remove(onClose));
     if (isClosed) {
       onClose.run();
     }

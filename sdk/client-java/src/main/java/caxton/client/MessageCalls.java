@@ -70,7 +70,7 @@ final class MessageCalls {
             result.completeExceptionally(failure);
           }
         });
-    result.whenComplete((value, failure) -> answer.cancel(true));
+    result.whenComplete((_, _) -> answer.cancel(true));
     return result;
   }
 
@@ -192,7 +192,7 @@ final class MessageCalls {
     }
     CompletableFuture<MessageAnswer> outcome = entry.outcome;
     CompletableFuture<MessageAnswer> answer = once(entry, target);
-    outcome.whenComplete((value, failure) -> answer.cancel(true));
+    outcome.whenComplete((_, _) -> answer.cancel(true));
     answer.whenCompleteAsync(
         (value, failure) -> {
           if (failure == null) {

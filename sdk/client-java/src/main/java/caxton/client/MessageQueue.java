@@ -105,7 +105,7 @@ final class MessageQueue {
     if (!entry.holdsBack && !entry.isSettled) {
       entry.holdsBack = true;
       held.computeIfAbsent(
-              entry.message.getReceiver(), key -> new Held(new TreeSet<>(), new PriorityQueue<>()))
+              entry.message.getReceiver(), _ -> new Held(new TreeSet<>(), new PriorityQueue<>()))
           .holders
           .add(entry);
     }
@@ -148,7 +148,7 @@ final class MessageQueue {
     if (free.size() > RECEIVERS_MAX) {
       free.clear();
     }
-    free.computeIfAbsent(entry.message.getReceiver(), key -> new ArrayDeque<>()).push(entry.series);
+    free.computeIfAbsent(entry.message.getReceiver(), _ -> new ArrayDeque<>()).push(entry.series);
   }
 
   private static Series newSeries(String receiver) {

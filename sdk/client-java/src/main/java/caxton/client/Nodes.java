@@ -125,7 +125,7 @@ final class Nodes {
         result.complete(
             order.stream()
                 .filter(node -> node.is(ConnectivityState.TRANSIENT_FAILURE))
-                .reduce((earlier, later) -> later));
+                .reduce((_, later) -> later));
         return;
       }
       Node node = order.get(index);

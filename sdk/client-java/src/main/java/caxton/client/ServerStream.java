@@ -43,7 +43,7 @@ final class ServerStream<E> extends ClientCall.Listener<E> {
     ServerStream<E> stream = new ServerStream<>(call, node, attempt);
     call.start(attempt, stream, request);
     stream.opened.whenComplete(
-        (same, failure) -> {
+        (_, _) -> {
           if (stream.opened.isCancelled()) {
             stream.cancel();
           }

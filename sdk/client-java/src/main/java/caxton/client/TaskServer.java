@@ -136,7 +136,7 @@ public final class TaskServer implements AutoCloseable {
       }
     }
     // Only await reports a refusal: try-with-resources can't take the same exception twice.
-    Futures.await(closed.exceptionally(refusal -> null));
+    Futures.await(closed.exceptionally(_ -> null));
   }
 
   /** Returns true when the program has stopped. It starts no task after that. */

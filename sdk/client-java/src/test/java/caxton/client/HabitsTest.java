@@ -139,7 +139,7 @@ class HabitsTest {
   @Test
   void cancelledFutureEndsItsCallsInTheServer() throws InterruptedException {
     List<CompletableFuture<Reply>> replies =
-        List.of(client.askAsync(QUESTION), client.askAsync(QUESTION, part -> {}));
+        List.of(client.askAsync(QUESTION), client.askAsync(QUESTION, _ -> {}));
     called.acquire(3);
     replies.forEach(reply -> assertTrue(reply.cancel(true)));
     cancelled.acquire(3);

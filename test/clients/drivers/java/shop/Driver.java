@@ -1,3 +1,5 @@
+package shop;
+
 import caxton.client.CaxtonClient;
 import caxton.client.CaxtonException;
 import caxton.client.ClientBuilder;
