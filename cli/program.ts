@@ -112,11 +112,16 @@ export function createProgram(showGlobalOptions = true): Command {
   everyCommand(program, (command) => {
     command
       .configureHelp({ helpWidth: HELP_WIDTH, showGlobalOptions, optionDescription })
-      .configureOutput({ writeOut, writeErr: writeError })
+      .configureOutput({ writeOut, writeErr: writeError, outputError })
       .showHelpAfterError("(--help lists commands and options)")
       .exitOverride((error) => process.exit(error.exitCode === 0 ? EXIT.ok : EXIT.usage));
   });
   return program;
+}
+
+/** Leaves out the list of excess arguments, which may have a secret. */
+function outputError(text: string, write: (text: string) => void): void {
+  write(text.replace(/^(error: too many arguments.*? but got \d+): .*/s, "$1.\n"));
 }
 
 function everyCommand(command: Command, apply: (command: Command) => void): void {

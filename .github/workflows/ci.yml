@@ -25,6 +25,7 @@ jobs:
     timeout-minutes: 15
     steps:
       - uses: actions/checkout@v4
+      # The set-up installs the pinned Node.js, so it must also start on an old one.
       - uses: actions/setup-node@v4
         with: { node-version: 20 }
       - run: npm start -- --once

@@ -15,6 +15,11 @@ export interface Component {
   readonly texts: readonly string[];
 }
 
+/** The licences of data that a package includes, by its name. */
+const OTHER_LICENSES: Readonly<Record<string, readonly string[]>> = {
+  "@cfworker/json-schema": ["src/UNICODE-LICENSE.txt"],
+};
+
 export function licensesIn(folder: string): string[] {
   return readdirSync(folder, { withFileTypes: true })
     .filter((entry) => entry.isFile() && /^(licen[cs]e|copying|notice)/i.test(entry.name))
@@ -24,7 +29,9 @@ export function licensesIn(folder: string): string[] {
 export function npmComponent(found: LockedPackage): Component {
   const { name, version, license } = found;
   const purl = `pkg:npm/${name.replace("@", "%40")}@${version}`;
-  return { name, version, license, purl, texts: licensesIn(folderOfPackage(found)) };
+  const folder = folderOfPackage(found);
+  const more = (OTHER_LICENSES[name] ?? []).map((file) => readFileSync(join(folder, file), "utf8"));
+  return { name, version, license, purl, texts: [...licensesIn(folder), ...more] };
 }
 
 /** Writes a file in licenses/ for each component, and lists all of them in the format CycloneDX. */

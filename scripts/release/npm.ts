@@ -17,7 +17,6 @@ export function makeNpmPackages(release: Release): void {
   const embedded = {
     name: "@caxton/embedded",
     description: "A Caxton node that belongs to a Node.js program",
-    engines: { node: ">=26" },
     exports: { types: "./types/sdk/embedded/index.d.ts", default: "./lib/embedded.js" },
     // sdk/embedded/node.sh says why. Yarn needs no such file, and would run one in `bin` as JavaScript.
     directories: { bin: "shims" },

@@ -357,6 +357,14 @@ describe("with an agent", () => {
   });
 });
 
+test("does not print an excess argument, which may be a secret", () => {
+  const { status, stderr } = spawnSync(LAUNCHER, ["secret", "set", "bank", "the-key"], {
+    encoding: "utf8",
+  });
+  expect([status, stderr]).toEqual([EXIT.usage, expect.stringContaining("too many arguments")]);
+  expect(stderr).not.toContain("the-key");
+});
+
 test("a support bundle has diagnostics and no private data", async () => {
   const path = join(folder, "bundle.tar.gz");
   const manifest = join(folder, "secretive.yaml");

@@ -35,6 +35,11 @@ test("a cleanup that is cut off leaves a dead letter also if its author had canc
   expect(await jobs.deadLetters()).toContain(`${CANCELLED.code} recancelled`);
 });
 
+test("the TaskGroup of a compensation ends its tasks at a timeout", async () => {
+  expect(await jobs.cancelled("impatient impatient")).toMatchObject(CANCELLED);
+  expect(await jobs.notes("impatient")).toEqual(["gave-up"]);
+});
+
 test.each(["own", "given"])(
   "the worker of an earlier message outlasts the cancellation of its job (%s context)",
   async (how) => {

@@ -202,6 +202,19 @@ async def handle(message, ctx):
         held = steps()
         async for _ in held:
             await fetch("hang")
+    if verb == "impatient":
+        async def insist():
+            try:
+                await ctx.ask("default/absent/x", "")
+            except caxton.AskError:
+                await asyncio.sleep(1e6)
+        try:
+            await fetch("hang")
+        finally:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(0.5), asyncio.TaskGroup() as group:
+                    group.create_task(insist())
+            await note("gave-up")
     if verb == "worker":
         async def work():
             while True:

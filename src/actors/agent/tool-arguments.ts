@@ -5,6 +5,7 @@
  * check in time linear in the size of the arguments. That excludes patterns, references and alternatives, which the agent has to check itself.
  * Malformed keywords are left out too, because manifests with them have always been accepted.
  */
+import { unescape } from "node:querystring";
 import { type OutputUnit, type Schema, type SchemaObject, validate } from "@cfworker/json-schema";
 import type { Finding } from "../../base/errors.ts";
 import { isObject, type JsonObject } from "../../base/json-object.ts";
@@ -26,6 +27,8 @@ const LIMITS = [
 const UNIQUE_ITEMS_MAX = 256;
 /** Maximum JSON length of arguments for which all findings are collected. For longer ones the check stops early: they could cause millions. */
 const ALL_FINDINGS_LENGTH_MAX = 10_000;
+/** The validator reports each unknown key, even if it should stop early. */
+const ERRORS_MAX = 1000;
 /** Keywords whose errors only say that a nested value is invalid. That value has its own error, so these are not reported. */
 const SUMMARIES: ReadonlySet<string> = new Set([
   ...["properties", "additionalProperties", "propertyNames"],
@@ -37,16 +40,12 @@ export function argumentFindings(schema: JsonObject, given: JsonObject): Finding
   // Numbers in `given` may be raw JSON that preserves their exact digits. The validator needs ordinary numbers, so it gets a reparsed copy.
   const json = JSON.stringify(given);
   const stopsEarly = json.length > ALL_FINDINGS_LENGTH_MAX;
-  try {
-    const { errors } = validate(JSON.parse(json), checkedPart(schema), {
-      shortCircuit: stopsEarly,
-    });
-    return errors.filter(({ keyword }) => !SUMMARIES.has(keyword)).map(findingOf);
-  } catch (error) {
-    // The validator throws if there are too many errors, or if a key contains half of a surrogate pair.
-    if (!(error instanceof RangeError || error instanceof URIError)) throw error;
-    return [{ at: "arguments", message: "have keys that the schema does not allow" }];
-  }
+  const checked = checkedPart(schema);
+  const options = { shortCircuit: stopsEarly, maxErrors: ERRORS_MAX };
+  const { errors } = validate(JSON.parse(json), checked, options);
+  const own = errors.filter(({ keyword }) => !SUMMARIES.has(keyword));
+  // The summaries of deeply nested values may have used up ERRORS_MAX.
+  return (own.length > 0 ? own : errors).map((error) => findingOf(error, checked));
 }
 
 /** Returns the first `type` that is not a JSON Schema type. Also searches the nested schemas in `properties` and `items`. */
@@ -99,14 +98,24 @@ function mapValues<T>(object: JsonObject, map: (value: unknown) => T): Record<st
   return Object.fromEntries(Object.entries(object).map(([key, value]) => [key, map(value)]));
 }
 
-function findingOf({ keyword, instanceLocation, error, params }: OutputUnit): Finding {
-  const [, ...pointer] = instanceLocation.split("/");
-  const path = pointer.map((name) => decodeURI(name).replaceAll("~1", "/").replaceAll("~0", "~"));
+function findingOf(unit: OutputUnit, schema: Schema): Finding {
+  const { keyword, keywordLocation, instanceLocation, error, params } = unit;
+  const path = stepsOf(instanceLocation);
   const at = path.join(".") || "arguments";
   if (keyword === "false") return { at, message: "is not allowed" };
-  if (keyword === "exclusiveMinimum")
-    return { at, message: error.replace("less than or equal to", "not greater than") };
-  if (keyword === "maxProperties") return { at, message: "has too many properties" };
-  if (keyword !== "required") return { at, message: error };
-  return { at: [...path, params!.missingProperty].join("."), message: "is required" };
+  if (keyword === "required")
+    return { at: [...path, params!.missingProperty].join("."), message: "is required" };
+  if (keyword !== "enum" && keyword !== "const") return { at, message: error };
+  // A model needs the values to correct its call, and the validator's text lacks them.
+  const rule = stepsOf(keywordLocation).reduce<unknown>(
+    (part, step) => (part as JsonObject)[step],
+    schema,
+  );
+  return { at, message: `must be ${keyword === "enum" ? "one of " : ""}${JSON.stringify(rule)}` };
+}
+
+/** Splits a JSON pointer in the form of a URL's fragment. `unescape` accepts the half of a surrogate pair, unlike `decodeURI`. */
+function stepsOf(pointer: string): string[] {
+  const [, ...steps] = pointer.split("/");
+  return steps.map((step) => unescape(step).replaceAll("~1", "/").replaceAll("~0", "~"));
 }

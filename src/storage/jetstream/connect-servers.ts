@@ -107,7 +107,7 @@ async function connectCluster(options: ServersOptions): Promise<ConnectedServers
   // The files may have changed while no node was running.
   if (certificate !== undefined && server.isAdopted) server.reloadCertificate();
   const whenReady: Repeat = (open) => whenClusterRuns(cluster, log, open);
-  // Prefers the node's own server. The others are used while it does not run.
+  // Connects to the node's own server first. After a disconnection, the client library tries the servers in turn.
   const servers = [...new Set([server.address, ...clientAddresses])];
   const target = { servers, isOrdered: true, login, firstConnectMs: 0 };
   const connection = await whenReady(() => connect(options, target));

@@ -131,6 +131,7 @@ def install():
     asyncio.set_event_loop = lambda loop: None
     asyncio.shield = shields.shield
     asyncio.TaskGroup.create_task = task_groups.create_task
+    asyncio.TaskGroup.__aenter__ = task_groups.enter_group
     asyncio.TaskGroup.__aexit__ = task_groups.exit_group
     asyncio.TaskGroup._abort = task_groups.abort
     sys.stdout = _output(_INFO)

@@ -11,7 +11,13 @@ from .handlers import is_cancelled, is_stopping
 from .shields import is_shielded, waits_in_cleanup
 
 _create_task = asyncio.TaskGroup.create_task
+_enter = asyncio.TaskGroup.__aenter__
 _exit = asyncio.TaskGroup.__aexit__
+
+
+async def enter_group(group: asyncio.TaskGroup) -> asyncio.TaskGroup:
+    vars(group)["_is_shielded"] = is_shielded()
+    return await _enter(group)
 
 
 def create_task(group: asyncio.TaskGroup, *arguments: Any, **options: Any) -> asyncio.Task[Any]:
@@ -19,7 +25,6 @@ def create_task(group: asyncio.TaskGroup, *arguments: Any, **options: Any) -> as
         if task.cancelled() and task.cancelling() == 0 and is_stopping():
             vars(group)["_is_cut_short"] = True
 
-    vars(group).setdefault("_is_shielded", is_shielded())
     task = _create_task(group, *arguments, **options)
     task.add_done_callback(note)
     return task

@@ -142,10 +142,7 @@ export function connectionOptions(target: NatsTarget, handshakeFirst: boolean): 
   };
 }
 
-/**
- * Returns an option for TLS that accepts a certificate for any of the servers. By default, the client library accepts
- * only certificates for "localhost" if a server is given by its IP address.
- */
+/** Returns an option for TLS that accepts a certificate for any of the servers. */
 function identityCheck(servers: readonly string[]): Pick<TlsOptions, "checkServerIdentity"> {
   return {
     checkServerIdentity: (_, certificate) => {

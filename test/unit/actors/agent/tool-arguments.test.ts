@@ -54,6 +54,24 @@ test("names the place of each finding", () => {
   ]);
 });
 
+test("names the allowed values", () => {
+  const schema = {
+    properties: { "a/%ü": { enum: ["a", "b"] }, kind: { const: 1 } },
+    additionalProperties: false,
+  };
+  expect(findingsOf(schema, { "a/%ü": "c", kind: 2, "\ud800": 1 })).toMatchObject([
+    { at: "value.a/%ü", message: 'must be one of ["a","b"]' },
+    { at: "value.kind", message: "must be 1" },
+    { message: "is not allowed" },
+  ]);
+});
+
+test("bounds the findings about unknown keys", () => {
+  const keys = Object.fromEntries(Array.from({ length: 100_000 }, (_, i) => [`k${i}`, i]));
+  const { length } = findingsOf({ additionalProperties: false }, keys);
+  expect(length).toSatisfy((count) => count > 0 && count <= 1000);
+});
+
 test("stops at the first finding of long arguments", () => {
   const numbers = Array.from({ length: 100_000 }, (_, i) => i);
   expect(findingsOf({ items: TEXT, uniqueItems: true }, numbers)).toHaveLength(1);
