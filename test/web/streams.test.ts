@@ -1,7 +1,9 @@
 /** Responses that stream, on one node and on three: what their readers get when they come late, lag, or lose a node. */
 import { once } from "node:events";
 import { rmSync } from "node:fs";
-import { get, type IncomingMessage } from "node:http";
+import { get, type IncomingMessage, request } from "node:http";
+import { createConnection } from "node:net";
+import { gzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { cancel as cancelRequest } from "../../sdk/browser/caxton.ts";
 import { partitionOfReceiver } from "../../src/actors/message/address.ts";
@@ -189,6 +191,27 @@ describe("on one node", () => {
       expect(await cancelRequest(urlOf(node, `${key}/open`), id)).toBe("not-found");
     },
   );
+
+  test("a reader with HTTP/1.0 can't take a broken stream for a whole one", async () => {
+    const url = new URL(urlOf(node, "ancient/open?type=text/plain"));
+    const socket = createConnection(node.restPort, "127.0.0.1");
+    const reset = once(socket, "error");
+    socket.write(`GET ${url.pathname}${url.search} HTTP/1.0\r\n\r\n`);
+    const [head] = (await once(socket, "data")) as [Buffer];
+    await cancelRequest(url.href, /^caxton-stream: (\S+)/m.exec(head.toString())![1]!);
+    expect(await Promise.race([reset, once(socket, "end")])).toMatchObject([
+      { code: "ECONNRESET" },
+    ]);
+  });
+
+  test("a route refuses an upload with a transfer coding that it does not decode", async () => {
+    const headers = { "transfer-encoding": "gzip, chunked" };
+    const upload = request(urlOf(node, "coded/order"), { method: "POST", headers }).end(
+      gzipSync("a"),
+    );
+    const [response] = (await once(upload, "response")) as [IncomingMessage];
+    expect(response.resume().statusCode).toBe(400);
+  });
 
   test("the source of a cancelled stream finishes its compensation", async () => {
     const { response, until } = await open(node, "undone/open");

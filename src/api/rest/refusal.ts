@@ -1,6 +1,7 @@
 /** Answers an HTTP request with an error. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { finished } from "node:stream";
+import { TLSSocket } from "node:tls";
 import { asCaxtonError, type CaxtonError } from "../../base/errors.ts";
 import { challengeFor } from "../http/protected-resource.ts";
 import type { ApiContext, RequestRecord } from "../request.ts";
@@ -44,6 +45,9 @@ export function refuseRequest(
   const error = asCaxtonError(thrown);
   record.failed(error);
   if (response.headersSent) {
+    // In HTTP/1.0, an orderly close marks the end of the body. With TLS, the missing close_notify marks a break.
+    const { socket, chunkedEncoding } = response;
+    if (!chunkedEncoding && !(socket instanceof TLSSocket)) socket?.resetAndDestroy();
     response.destroy();
     return;
   }

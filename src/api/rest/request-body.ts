@@ -73,6 +73,11 @@ export function receive(
   receiving: Receiving,
   checkBytes: (bytes: number) => void,
 ): Promise<Buffer> {
+  const coding = request.headers["transfer-encoding"] ?? "chunked";
+  if (coding.toLowerCase() !== "chunked")
+    return Promise.reject(
+      refusal({ at: "body", message: `has the Transfer-Encoding ${shorten(coding)}, not chunked` }),
+    );
   return new Promise((resolve, reject) => {
     const chunks: Buffer[] = [];
     const fail = (error: Error): void => {

@@ -25,10 +25,11 @@ const DECODERS = new Map<string, (firstByte: number) => Transform>([
 
 /** Returns undefined if the body is not encoded, or if an encoding is unknown. The agent then gets the body as it is. */
 export function decodedBody({ headers, body }: HttpResponse): AsyncIterable<Buffer> | undefined {
-  const names = [headers["content-encoding"] ?? []].flat().join().toLowerCase().split(",");
+  const lists = [headers["content-encoding"] ?? [], headers["transfer-encoding"] ?? []];
+  const names = lists.flat().join().toLowerCase().split(",");
   const encodings = names
     .map((name) => name.trim())
-    .filter((name) => name !== "" && name !== "identity");
+    .filter((name) => name !== "" && name !== "identity" && name !== "chunked");
   const isKnown =
     encodings.length <= ENCODINGS_MAX && encodings.every((name) => DECODERS.has(name));
   if (encodings.length === 0 || !isKnown) return undefined;

@@ -40,6 +40,13 @@ test.each<[string | string[], Buffer]>([
   expect((await call(`HEAD ${origin}/`)).body).toBe("");
 });
 
+test("a response with a transfer coding is readable", async () => {
+  const { origin } = await serve((response) =>
+    response.setHeader("transfer-encoding", "gzip, chunked").end(gzipSync("plain")),
+  );
+  expect((await call(`GET ${origin}/`)).body).toBe("plain");
+});
+
 /** Has a thread of its own, as the gateway has, so that its pings go on while the thread of the tests is busy. */
 const PINGING_SERVER = `
   const { parentPort } = require("node:worker_threads");
