@@ -3,7 +3,6 @@ import { statSync } from "node:fs";
 import { type Command, Option } from "commander";
 import type { CaxtonClient, ConnectOptions } from "../sdk/client-ts/index.ts";
 import { ensureError } from "../src/base/errors.ts";
-import { isJwt } from "../src/base/jwt-claims.ts";
 import {
   type Context,
   contextNamed,
@@ -119,9 +118,8 @@ export async function connectWith(
   }
 }
 
-/** The file of a JSON Web Token is read for each call, because Kubernetes replaces the token before it expires. */
+/** A regular file is read for each call, because its token may be replaced before it expires. */
 function tokenIn(file: string): ConnectOptions["token"] {
   const token = textOf(file).trim();
-  const isReplaceable = isJwt(token) && statSync(file).isFile();
-  return isReplaceable ? () => textOf(file) : token;
+  return statSync(file).isFile() ? () => textOf(file) : token;
 }

@@ -2,6 +2,8 @@
 
 /** EX_DATAERR of sysexits.h. Programs rarely exit with it by accident. */
 export const REJECTING_EXIT_CODE = 65;
+/** A shell exits with 128 plus the signal that has killed its child. */
+export const INTERRUPTING_EXIT_CODE_MIN = 129;
 
 export const COMMAND_HELP = `Runs a command for each task of a queue, until interrupted.
 
@@ -15,7 +17,8 @@ It inherits the other variables, but of Caxton's own only those that choose the 
 Its exit code decides:
   0      standard output is the result: JSON if it parses, else text if it is UTF-8, else bytes
   ${REJECTING_EXIT_CODE}     the task fails without a retry, with the end of standard error as the reason
-  other  the attempt fails, with the same reason. Death by a signal counts as an interruption
+  ${INTERRUPTING_EXIT_CODE_MIN}+   the attempt is interrupted, so it may have taken effect. So is one that a signal kills
+  other  the attempt fails, with the same reason
 
 Standard input is a deleted file in TMPDIR, so it is complete even if this program is killed.
 The other streams are sockets, so on Linux the command can't open /dev/stdout or /dev/stderr.

@@ -7,7 +7,7 @@ import { setImmediate as nextTurn, setTimeout as delay } from "node:timers/promi
 import { type Task, TaskInterruption, TaskRejection } from "../../sdk/client-ts/index.ts";
 import { MIB } from "../../src/base/quantities/units.ts";
 import { writeError } from "../terminal.ts";
-import { REJECTING_EXIT_CODE } from "./command-rules.ts";
+import { INTERRUPTING_EXIT_CODE_MIN, REJECTING_EXIT_CODE } from "./command-rules.ts";
 import { inputFileOf } from "./input-file.ts";
 import type { ProcessGroups } from "./process-groups.ts";
 
@@ -93,6 +93,7 @@ export async function runCommand(
   if (ended instanceof Error) throw ended;
   if (exitCode === null) throw new TaskInterruption(`the command died of ${signalCode!}${why}`);
   const text = `the command exited with ${exitCode}${why}`;
+  if (exitCode >= INTERRUPTING_EXIT_CODE_MIN) throw new TaskInterruption(text);
   throw exitCode === REJECTING_EXIT_CODE ? new TaskRejection(text) : new Error(text);
 }
 

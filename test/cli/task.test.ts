@@ -83,6 +83,7 @@ test("the exit of a command decides the outcome of its task", async () => {
     ],
     ["echo no funds >&2; exit 65", "TASK_REJECTED", /65: no funds/],
     ["kill -KILL $$", "OUTCOME_UNKNOWN", /SIGKILL/],
+    ["sh -c 'kill -KILL $$'; exit", "OUTCOME_UNKNOWN", /137/],
     ["yes", "TASK_REJECTED", /limits.messageBytesMax/],
   ] as const;
   const inputs = [...cases, ...failures].map(([script]) => script);
