@@ -27,8 +27,8 @@ DONE, OPEN = 0, 1
 _ALL_HANDLERS = 0
 _CANCELLED_CODE = "MESSAGE_CANCELLED"
 _CUT_OFF = (
-    "the compensation was cancelled while it waited for a task, a queue or a lock. Make its calls directly. "
-    "If CancelledError is expected there, catch it"
+    "the compensation was cancelled, so the rest of it did not run. Either it has waited for a cancelled task, queue or "
+    "lock, or your own task.cancel() or timeout has hit it. Make its calls directly, and cancel no task if ctx.cancelled is true"
 )
 
 
