@@ -118,8 +118,20 @@ export async function connectWith(
   }
 }
 
-/** A regular file is read for each call, because its token may be replaced before it expires. */
-function tokenIn(file: string): ConnectOptions["token"] {
-  const token = textOf(file).trim();
-  return statSync(file).isFile() ? () => textOf(file) : token;
+const TOKEN = /^[!-~]+$/;
+
+/** A regular file is read for each call, because its token may be replaced before it expires. While it has none, the last one counts. */
+export function tokenIn(file: string): ConnectOptions["token"] {
+  let token = textOf(file).trim();
+  // `connect` refuses a malformed token only if it is a string.
+  if (!TOKEN.test(token) || !statSync(file).isFile()) return token;
+  return () => {
+    try {
+      const now = textOf(file).trim();
+      if (TOKEN.test(now)) token = now;
+    } catch {
+      // The file is deleted, or about to be replaced.
+    }
+    return token;
+  };
 }

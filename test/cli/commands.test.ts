@@ -6,6 +6,7 @@ import type { Command } from "commander";
 import { parseTarGzip } from "nanotar";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { parse } from "yaml";
+import { tokenIn } from "../../cli/connection.ts";
 import { createProgram } from "../../cli/program.ts";
 import { EXIT } from "../../src/base/exit-codes.ts";
 import { LAUNCHER, type ServerProcess, startServerProcess } from "../support/server.ts";
@@ -355,6 +356,18 @@ describe("with an agent", () => {
     expect(await json("health")).toEqual({ ready: true, notReady: [] });
     expect(await json("version")).toMatchObject({ server: { apiVersion: "caxton.v1" } });
   });
+});
+
+test("a connection sends the newest token that its file has had", () => {
+  const folder = mkdtempSync(join(tmpdir(), "caxton-token-"));
+  const tokenFile = join(folder, "token");
+  writeFileSync(tokenFile, "first\n");
+  const token = tokenIn(tokenFile) as () => string;
+  const seen = ["second\n", "", "two\nlines"].map(
+    (text) => (writeFileSync(tokenFile, text), token()),
+  );
+  rmSync(folder, { recursive: true });
+  expect([...seen, token()]).toEqual(Array(4).fill("second"));
 });
 
 test("does not print an excess argument, which may be a secret", () => {

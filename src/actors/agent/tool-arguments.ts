@@ -45,7 +45,14 @@ export function argumentFindings(schema: JsonObject, given: JsonObject): Finding
   const { errors } = validate(JSON.parse(json), checked, options);
   const own = errors.filter(({ keyword }) => !SUMMARIES.has(keyword));
   // The summaries of deeply nested values may have used up ERRORS_MAX.
-  return (own.length > 0 ? own : errors).map((error) => findingOf(error, checked));
+  const rules = new Map<string, string>();
+  const ruleAt = (location: string): string =>
+    rules.getOrInsertComputed(location, () =>
+      JSON.stringify(
+        stepsOf(location).reduce<unknown>((part, step) => (part as JsonObject)[step], checked),
+      ),
+    );
+  return (own.length > 0 ? own : errors).map((error) => findingOf(error, ruleAt));
 }
 
 /** Returns the first `type` that is not a JSON Schema type. Also searches the nested schemas in `properties` and `items`. */
@@ -98,7 +105,7 @@ function mapValues<T>(object: JsonObject, map: (value: unknown) => T): Record<st
   return Object.fromEntries(Object.entries(object).map(([key, value]) => [key, map(value)]));
 }
 
-function findingOf(unit: OutputUnit, schema: Schema): Finding {
+function findingOf(unit: OutputUnit, ruleAt: (location: string) => string): Finding {
   const { keyword, keywordLocation, instanceLocation, error, params } = unit;
   const path = stepsOf(instanceLocation);
   const at = path.join(".") || "arguments";
@@ -107,11 +114,10 @@ function findingOf(unit: OutputUnit, schema: Schema): Finding {
     return { at: [...path, params!.missingProperty].join("."), message: "is required" };
   if (keyword !== "enum" && keyword !== "const") return { at, message: error };
   // A model needs the values to correct its call, and the validator's text lacks them.
-  const rule = stepsOf(keywordLocation).reduce<unknown>(
-    (part, step) => (part as JsonObject)[step],
-    schema,
-  );
-  return { at, message: `must be ${keyword === "enum" ? "one of " : ""}${JSON.stringify(rule)}` };
+  return {
+    at,
+    message: `must be ${keyword === "enum" ? "one of " : ""}${ruleAt(keywordLocation)}`,
+  };
 }
 
 /** Splits a JSON pointer in the form of a URL's fragment. `unescape` accepts the half of a surrogate pair, unlike `decodeURI`. */

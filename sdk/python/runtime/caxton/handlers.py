@@ -28,7 +28,8 @@ _ALL_HANDLERS = 0
 _CANCELLED_CODE = "MESSAGE_CANCELLED"
 _CUT_OFF = (
     "the compensation was cancelled, so the rest of it did not run. Either it has waited for a cancelled task, queue or "
-    "lock, or your own task.cancel() or timeout has hit it. Make its calls directly, and cancel no task if ctx.cancelled is true"
+    "lock, or your own task.cancel() or timeout has hit it. Make its calls directly, and cancel no task if ctx.cancelled is true. "
+    "If the error is harmless there, catch it"
 )
 
 
