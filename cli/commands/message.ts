@@ -1,5 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { fstatSync, readFileSync } from "node:fs";
+import { Socket } from "node:net";
+import { buffer } from "node:stream/consumers";
 import { Option } from "commander";
 import { CaxtonError, type Content } from "../../sdk/client-ts/index.ts";
 import { shorten } from "../../src/base/errors.ts";
@@ -80,8 +82,8 @@ export function messageCommand(): Command {
     .description("send a message and print the reply")
     .option("--timeout <duration>", "how long to wait, e.g. 500ms, 30s", durationMs, ASK_TIMEOUT_MS)
     .option("--stream", "print the parts that the agent sends before its reply, to standard error")
-    .inSession((session, stdin: string | undefined, options: AskOptions) =>
-      ask(session, outgoing(options, stdin), options),
+    .inSession(async (session, stdin: string | undefined, options: AskOptions) =>
+      ask(session, await outgoing(options, stdin), options),
     );
   const sender =
     "cancel the message of this client or actor instead of your own; * for the only sender of this id";
@@ -174,7 +176,7 @@ async function send(
   }
   if (options.to === undefined)
     throw new UsageError("Name the receiver with --to, or send a file with --lines.");
-  const { receiver, content, ...fields } = outgoing(options, stdin);
+  const { receiver, content, ...fields } = await outgoing(options, stdin);
   const answer = await repeatable(fields.id, client.send(receiver, content, fields));
   const outcome = answer.duplicate ? "was already accepted" : "is accepted";
   const place = `partition ${answer.partition}, frame ${answer.frame}`;
@@ -263,8 +265,11 @@ function eventText({ message, partition, frame }: SubscribeMessagesResponse): st
   return printableCell(`${partition}:${frame} ${sender} -> ${receiver} ${performative} ${short}`);
 }
 
-function outgoing(options: MessageOptions, stdin: string | undefined): OutgoingMessage {
-  const content = readContent(options, stdin);
+async function outgoing(
+  options: MessageOptions,
+  stdin: string | undefined,
+): Promise<OutgoingMessage> {
+  const content = await readContent(options, stdin);
   const contentType = options.contentType ?? contentTypeOf(content);
   return { ...fieldsOf(options), id: options.id || randomUUID(), contentType, content };
 }
@@ -286,7 +291,10 @@ function fieldsOf(options: MessageOptions): Defaults {
   };
 }
 
-function readContent(options: MessageOptions, stdin: string | undefined): Uint8Array {
+async function readContent(
+  options: MessageOptions,
+  stdin: string | undefined,
+): Promise<Uint8Array> {
   const { content, contentFile } = options;
   if ([stdin, content, contentFile].filter((given) => given !== undefined).length > 1) {
     throw new UsageError("Give the content once: --content, --content-file or -.");
@@ -294,8 +302,9 @@ function readContent(options: MessageOptions, stdin: string | undefined): Uint8A
   if (stdin !== undefined && stdin !== "-") {
     throw new UsageError(`Unexpected argument "${stdin}".`, "Give the content with --content.");
   }
-  // Not `process.stdin`, which makes a pipe non-blocking: the read would fail if the writer is slow.
-  if (stdin === "-") return readFileSync(0);
+  // Node.js makes a pipe or terminal non-blocking, so a synchronous read would fail if the writer is slow.
+  if (stdin === "-")
+    return process.stdin instanceof Socket ? buffer(process.stdin) : readFileSync(0);
   if ((content ?? contentFile) === undefined && hasPipedInput()) {
     note(
       "the content is empty: add - to send the standard input, or --content '' to hide this note",

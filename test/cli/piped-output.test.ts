@@ -15,5 +15,6 @@ test("reads a slow pipe, and writes more output than a pipe holds", async () => 
   const script = `${writer} | "$0" message ask --to default/echo/a - | ${slowly} | wc -c`;
   const env = { ...process.env, CAXTON_ENDPOINT: server.endpoint };
   const args = ["-c", script, LAUNCHER, "x".repeat(120_000)];
-  expect(Number(spawnSync("sh", args, { env, encoding: "utf8" }).stdout)).toBe(120_000);
+  const { stdout, stderr } = spawnSync("sh", args, { env, encoding: "utf8" });
+  expect(Number(stdout), stderr).toBe(120_000);
 });
