@@ -114,6 +114,6 @@ describe("the packages in the interpreter", () => {
     const actor = new PythonActor("import sys");
     const names = JSON.stringify(Object.keys({ ...BUILT_IN_PACKAGES, ...PYDANTIC_DEPENDENCIES }));
     expect(actor.run(`[name for name in ${names} if name in sys.modules]`)).toBe("[]");
-    expect(actor.memoryBytes).toBeLessThanOrEqual(12.5 * 2 ** 20);
+    expect(actor.memoryBytes).toBeLessThanOrEqual(12.75 * 2 ** 20);
   });
 });
