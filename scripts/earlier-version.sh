@@ -4,10 +4,19 @@
 set -eu
 cd "$(dirname "$0")/.."
 
-# Starts from hard links to today's packages, and lets npm replace those that differ. This takes a tenth of the time of
+# Prints the installed node_modules whose packages are most like those that a lockfile wants.
+nearest_packages() {
+  for list in node_modules/.installed-package-lock.json .cache/versions/*/node_modules/.installed-package-lock.json; do
+    # A folder with a suffix is still being unpacked.
+    case $list in .cache/versions/*.*/node_modules/*) continue ;; esac
+    [ ! -f "$list" ] || echo "$(diff "$list" "$1" | grep -c '^>.*"integrity"') $(dirname "$list")"
+  done | sort -n | sed -n '1s/^[0-9]* //p'
+}
+
+# Starts from hard links to those packages, and lets npm replace the ones that differ. This takes a tenth of the time of
 # `npm ci`, which setup.sh runs if it fails. npm replaces whole packages, but writes its own list in place.
 reuse_packages() (
-  cp -al node_modules "$1" && cd "$1" &&
+  cp -al "$(nearest_packages "$1/package-lock.json")" "$1" && cd "$1" &&
     rm -f node_modules/.package-lock.json node_modules/.installed-package-lock.json &&
     npm install --no-save --ignore-scripts --include=dev --include=optional --no-audit --no-fund --loglevel=error >&2 &&
     cp package-lock.json node_modules/.installed-package-lock.json
