@@ -118,13 +118,13 @@ export async function connectWith(
   }
 }
 
-const TOKEN = /^[!-~]+$/;
+const TOKEN = /^[ -~]+$/;
 
 /** A regular file is read for each call, because its token may be replaced before it expires. While it has none, the last one counts. */
 export function tokenIn(file: string): ConnectOptions["token"] {
   let token = textOf(file).trim();
   // `connect` refuses a malformed token only if it is a string.
-  if (!TOKEN.test(token) || !statSync(file).isFile()) return token;
+  if ((token !== "" && !TOKEN.test(token)) || !statSync(file).isFile()) return token;
   return () => {
     try {
       const now = textOf(file).trim();

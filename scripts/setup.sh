@@ -37,7 +37,7 @@ if ! up_to_date; then
     say "installing the packages of package-lock.json"
     run_npm ci --ignore-scripts --include=dev --include=optional \
       --no-audit --no-fund --loglevel=error >&2
-    # npm 10 removes the link together with the packages for other platforms, which have a program of the same name.
+    # npm 10 removes node_modules/.bin/node together with the packages for other platforms, which have a program of the same name.
     for program in node_modules/node-*/bin/node; do
       [ -e node_modules/.bin/node ] || [ ! -x "$program" ] || ln -sf "../${program#node_modules/}" node_modules/.bin/node
     done

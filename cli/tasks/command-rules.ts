@@ -18,7 +18,7 @@ Its exit code decides:
   0      standard output is the result: JSON if it parses, else text if it is UTF-8, else bytes
   ${REJECTING_EXIT_CODE}     the task fails without a retry, with the end of standard error as the reason
   other  the attempt fails, with the same reason
-A code from ${INTERRUPTING_EXIT_CODE_MIN} and death by a signal count as an interruption: the attempt may have taken effect.
+A code of ${INTERRUPTING_EXIT_CODE_MIN} or more, or death by a signal, is an interruption: the attempt may have taken effect.
 
 Standard input is a deleted file in TMPDIR, so it is complete even if this program is killed.
 The other streams are sockets, so on Linux the command can't open /dev/stdout or /dev/stderr.
