@@ -44,7 +44,6 @@ export function argumentFindings(schema: JsonObject, given: JsonObject): Finding
   const options = { shortCircuit: stopsEarly, maxErrors: ERRORS_MAX };
   const { errors } = validate(JSON.parse(json), checked, options);
   const own = errors.filter(({ keyword }) => !SUMMARIES.has(keyword));
-  // The summaries of deeply nested values may have used up ERRORS_MAX.
   const rules = new Map<string, string>();
   const ruleAt = (location: string): string =>
     rules.getOrInsertComputed(location, () =>
@@ -52,6 +51,7 @@ export function argumentFindings(schema: JsonObject, given: JsonObject): Finding
         stepsOf(location).reduce<unknown>((part, step) => (part as JsonObject)[step], checked),
       ),
     );
+  // The summaries of deeply nested values may have used up ERRORS_MAX.
   return (own.length > 0 ? own : errors).map((error) => findingOf(error, ruleAt));
 }
 
