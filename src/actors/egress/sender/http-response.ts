@@ -54,7 +54,7 @@ export class ResponseBody {
   #partMs: number;
   #readAtMs = performance.now();
 
-  constructor(response: HttpResponse, mask: SecretMask) {
+  constructor(response: HttpResponse, method: string, mask: SecretMask) {
     const { body } = response;
     this.#body = body;
     this.#mask = mask;
@@ -62,7 +62,7 @@ export class ResponseBody {
     this.#partMs = isEventStream ? 0 : FIRST_PART_MS;
     // The listener can ignore errors, because iterating over the chunks throws them too.
     body.on("error", () => undefined);
-    const decoded = decodedBody(response);
+    const decoded = decodedBody(response, method);
     this.isDecoded = decoded !== undefined;
     const chunks = decoded ?? (body as AsyncIterable<Buffer>);
     this.#chunks = chunks[Symbol.asyncIterator]() as AsyncIterator<Buffer, undefined>;
@@ -138,7 +138,7 @@ export interface ResponseStart {
 
 export interface ResponseOptions {
   readonly bytesMax: number;
-  readonly parts: HttpRequest["parts"];
+  readonly request: Pick<HttpRequest, "method" | "parts">;
   /** Where the response came from, if not from the URL of the request. */
   readonly url: URL | undefined;
   /** Value of REPEAT_HEADER. Undefined if the request must not be sent again. */
@@ -152,10 +152,10 @@ export interface ResponseOptions {
  */
 export async function readStart(
   response: HttpResponse,
-  { bytesMax, parts, url, repeat, secrets }: ResponseOptions,
+  { bytesMax, request: { method, parts }, url, repeat, secrets }: ResponseOptions,
 ): Promise<ResponseStart> {
   const mask = new SecretMask(secrets, response.statusCode >= 400);
-  const body = new ResponseBody(response, mask);
+  const body = new ResponseBody(response, method, mask);
   const kept = new Map(Object.entries(response.headers));
   for (const name of kept.keys()) {
     if (TRANSFER_HEADERS.has(name) || name.startsWith(OWN_HEADERS)) kept.delete(name);

@@ -172,7 +172,7 @@ export class HttpSender {
     }
     const { message, rest } = await readStart(response, {
       bytesMax: attempt.responseBytesMax,
-      parts: request.parts,
+      request,
       url,
       repeat: mayRepeat ? `${attempt.attemptsLeft} ${attempt.idempotencyKey}` : undefined,
       secrets,

@@ -14,7 +14,7 @@ import {
 } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { until } from "../../../support/until.ts";
-import { call, ended, serve, startGateway, startUsualGateway } from "./gateway.ts";
+import { accept, call, ended, serve, startGateway, startUsualGateway } from "./gateway.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "caxton-responses-"));
 
@@ -45,6 +45,46 @@ test("a response with a transfer coding is readable", async () => {
     response.setHeader("transfer-encoding", "gzip, chunked").end(gzipSync("plain")),
   );
   expect((await call(`GET ${origin}/`)).body).toBe("plain");
+});
+
+describe.each([
+  ["gzip", gzipSync],
+  ["deflate", deflateSync],
+  ["raw deflate", deflateRawSync],
+  ["br", brotliCompressSync],
+  ["zstd", zstdCompressSync],
+])("a body in %s that ends with its connection", (format, encode) => {
+  const encoding = format.replace("raw ", "");
+  const [one, zeros] = [encode("one"), Buffer.alloc(3)];
+  const answer = (...body: Buffer[]) =>
+    accept((socket) => {
+      const head = `HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-encoding: ${encoding}\r\n\r\n`;
+      socket.on("error", () => undefined);
+      socket.once("data", () => socket.end(Buffer.concat([Buffer.from(head), ...body])));
+    });
+  const outcomeOf = async (...body: Buffer[]) =>
+    call(`POST ${await answer(...body)}/`).then(
+      (response) => response.body,
+      (error: { code: string }) => error.code,
+    );
+
+  test("is refused if it is cut off", async () => {
+    expect(await outcomeOf(one)).toBe("one");
+    for (let length = 0; length < one.length; length++)
+      expect(await outcomeOf(one.subarray(0, length)), `${length}`).toBe("OUTCOME_UNKNOWN");
+    expect((await call(`HEAD ${await answer()}/`)).body).toBe("");
+  });
+
+  test("is whole or refused if data follows its stream", async () => {
+    const hasMembers = ["gzip", "zstd"].includes(encoding);
+    expect(await outcomeOf(one, encode("two"))).toBe(hasMembers ? "onetwo" : "OUTCOME_UNKNOWN");
+    for (const padding of [zeros, Buffer.alloc(300_000)])
+      expect(await outcomeOf(one, padding, encode("two"))).toBe("OUTCOME_UNKNOWN");
+  });
+
+  test("may have padding", async () => {
+    expect(await outcomeOf(one, zeros, Buffer.from("\r\n"))).toBe("one");
+  });
 });
 
 /** Has a thread of its own, as the gateway has, so that its pings go on while the thread of the tests is busy. */
