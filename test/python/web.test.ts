@@ -110,6 +110,13 @@ describe("a handler in Python", () => {
     expect(await textOf(post(500_000))).toBe(sha256(Buffer.alloc(500_000)));
   });
 
+  test("frees the bodies that a framework keeps in cycles", async () => {
+    for (let round = 0; round < 12; round++) {
+      const body = Buffer.alloc(1_000_000);
+      expect(await textOf(pages("/cycle", { method: "POST", body }))).toBe("1000000");
+    }
+  });
+
   test("whose body fails after the head breaks the connection, and runs once", async () => {
     const text = await readUntil(await pages("/broken"));
     expect(text).toMatch(/^data: True\n.*event: error\n.*AGENT_FAILED.*\(broken\)$/s);

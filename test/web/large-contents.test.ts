@@ -181,16 +181,48 @@ test("keeps the limits that a manifest sets", async () => {
   }
 });
 
+test.each([
+  ["default", {}, true],
+  ["little", { memoryPagesMax: 512 }, false],
+  ["messages", { messageBytesMax: MIB }, false],
+])("a route with bodyBytesMax sends one message if it can: %s", async (name, limits, isWhole) => {
+  await deploy(name, { http: [{ ...ANY_ROUTE, bodyBytesMax: 4 * MIB }], limits });
+  const post = (headers = {}) => node.fetch(`${name}/any`, { method: "POST", body: SOME, headers });
+  expect(await (await post()).text()).toBe("done");
+  expect(await seenBy(node.client, `default/${name}/default`)).toEqual([digestOf(SOME)]);
+  expect((await post({ do: "fail" })).status).toBe(422);
+  const agent = { agent: name, namespace: "default" };
+  const { deadLetters } = await node.client.deadLetters.listDeadLetters(agent);
+  const hasBody = deadLetters.map(({ message }) => digestOf(message!.content) === digestOf(SOME));
+  expect(hasBody).toEqual([isWhole]);
+});
+
+test("frees the bodies that a framework keeps in cycles", async () => {
+  const code = `
+    let kept;
+    export function onMessage({ content }) {
+      kept ??= new Uint8Array(24e6);
+      const request = { content };
+      request.self = request;
+      return content.length;
+    }`;
+  await node.deploy("cycles", code, { http: [ANY_ROUTE], limits: { memoryPagesMax: 512 } });
+  for (let round = 0; round < 12; round++) {
+    const response = await node.fetch("cycles/", { method: "POST", body: Buffer.alloc(MIB) });
+    expect(await response.text()).toBe(String(MIB));
+  }
+});
+
 test("a body keeps the size of its parts if a deployment lowers the limits meanwhile", async () => {
   const http = [{ ...ANY_ROUTE, bodyBytesMax: 4 * MIB }];
-  await deploy("lowered", { http });
+  await deploy("lowered", { http, limits: { memoryPagesMax: 512 } });
   const headers = { expect: "100-continue" };
   const upload = httpRequest(`${node.origin}/agents/default/lowered/any`, {
     method: "POST",
     headers,
   });
   await once(upload, "continue");
-  await deploy("lowered", { http, limits: { sentBytesMax: 0 } });
+  await deploy("lowered", { http, limits: { memoryPagesMax: 512, sentBytesMax: 0 } });
   const [response] = (await once(upload.end(SOME), "response")) as [IncomingMessage];
   expect(String(await buffer(response))).toBe("done");
 });

@@ -1,5 +1,6 @@
 /**
- * Collects the bodies that the node sends in parts, ahead of their requests (see src/actors/message/large-bodies.ts).
+ * Collects the bodies that the node sends in parts, ahead of their requests (see src/actors/message/large-bodies.ts), and frees
+ * the copies of all large bodies.
  *
  * Owns these bodies until their requests come. An upgrade drops them. The node ends each body, unless the node crashes. So the
  * start of a body drops those that have been idle for long.
@@ -10,6 +11,7 @@ import {
   BODY_BYTES_HEADER,
   BODY_ID_HEADER,
   BODY_PART,
+  LARGE_REQUEST_BYTES,
   NO_BODY,
 } from "../../../src/actors/message/large-bodies.ts";
 import { draftOf } from "./draft.ts";
@@ -49,7 +51,12 @@ export function withBody(message: IncomingMessage, handle: Code): Code {
     hasGarbage = false;
   }
   const id = message.mayBelongToBody ? nodeHeader(message, BODY_ID_HEADER) : undefined;
-  if (id === undefined) return handle;
+  if (id === undefined) {
+    const isLarge = message.envelopeBytes > LARGE_REQUEST_BYTES;
+    return isLarge && nodeHeader(message, "http-method") !== undefined
+      ? leavingGarbage(handle)
+      : handle;
+  }
   if (message.performative === BODY_PART) {
     return (handler) => {
       const headers = { [BODY_AT_HEADER]: String(addPart(id, message)) };
@@ -62,6 +69,10 @@ export function withBody(message: IncomingMessage, handle: Code): Code {
     return refuse;
   }
   message.replaceContent(upload.buffer);
+  return leavingGarbage(handle);
+}
+
+function leavingGarbage(handle: Code): Code {
   return (handler) => {
     atEnd(handler).add(() => void (hasGarbage = true));
     return handle(handler);

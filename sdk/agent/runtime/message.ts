@@ -95,6 +95,10 @@ export class IncomingMessage implements Message {
     this.layout.view.setUint32(AT_CONTENT_BYTES, buffer.length - ENVELOPE_BYTES_MAX, true);
   }
 
+  get envelopeBytes(): number {
+    return this.envelope.length;
+  }
+
   /** Rules out most messages as parts of a large body and as its request, without decoding anything. */
   get mayBelongToBody(): boolean {
     return this.envelope[6] === OTHER || this.envelope[AT_CONTENT_BYTES] === BODY_DIGEST_BYTES;

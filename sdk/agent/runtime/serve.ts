@@ -14,6 +14,7 @@ import {
   LARGE_BODIES_FEATURE,
   REQUESTS_TO_CONFIG,
   TIMERS_FEATURE,
+  WHOLE_BODIES_FEATURE,
 } from "../../../src/actors/message/large-bodies.ts";
 import "./globals.ts";
 import {
@@ -59,7 +60,7 @@ const ONLY_REQUESTS =
   "This agent answers only HTTP requests to its routes (spec.http). To take other messages, export onMessage too.";
 
 /** Features of the runtime, which the server reads at deployment. Optional parts of the runtime add theirs. */
-export const features = [LARGE_BODIES_FEATURE, TIMERS_FEATURE];
+export const features = [LARGE_BODIES_FEATURE, WHOLE_BODIES_FEATURE, TIMERS_FEATURE];
 
 export function serve(agent: AgentModule): void {
   const onMessage = typeof agent.onMessage === "function" ? agent.onMessage : undefined;

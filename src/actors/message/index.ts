@@ -100,6 +100,7 @@ export {
   NO_BODY,
   PART_BYTES_DEFAULT,
   PART_BYTES_HEADER,
+  WHOLE_BODIES_FEATURE,
 } from "./large-bodies.ts";
 export { idempotencyKeyOf, messageIdPrefix } from "./message-id.ts";
 export type { Message } from "./message.ts";

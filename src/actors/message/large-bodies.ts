@@ -1,5 +1,5 @@
 /**
- * Constants of the protocol by which the node passes an HTTP body larger than a message to an agent's SDK. See "Large bodies" in docs/agents/web.md.
+ * Constants of the protocol by which the node passes an HTTP body to an agent's SDK if it can't be one message. See "Large bodies" in docs/agents/web.md.
  *
  * The node first sends the body in parts, which the SDK collects in the actor's memory, and then the request. So an accepted
  * request is durable with its whole body, and its handler no longer depends on the node that received the request.
@@ -17,6 +17,8 @@ export const BODY_AT_HEADER = "http-body-at";
 export const NO_BODY = -1;
 /** Size of the request message's content. That content is the SHA-256 hash of the body, which tells a duplicate from a different request. */
 export const BODY_DIGEST_BYTES = 32;
+/** Size of a request above which an SDK collects garbage, also if the body has arrived with the request. */
+export const LARGE_REQUEST_BYTES = 256 * 1024;
 
 /** Header of a request: how many bytes of a response body fit into one reply and one turn. Absent if that is at least PART_BYTES_DEFAULT. */
 export const PART_BYTES_HEADER = "http-part-bytes";
@@ -26,6 +28,8 @@ export const PART_BYTES_DEFAULT = 256 * 1024;
 /** An SDK declares each of its features as an export of the program. The names of these exports have this prefix. */
 export const FEATURE_PREFIX = "caxton:";
 export const LARGE_BODIES_FEATURE = "caxton:large-bodies";
+/** Declared if the runtime also frees the copies of a large body that has arrived as one message. */
+export const WHOLE_BODIES_FEATURE = "caxton:whole-bodies";
 /** Declared if the runtime can continue the timers that the host carries over in an upgrade. */
 export const TIMERS_FEATURE = "caxton:carried-timers";
 /** Declared if the program is a web application. */

@@ -2,14 +2,13 @@
 import type { IncomingMessage } from "node:http";
 import { unescape } from "node:querystring";
 import { type HttpRoute, matchRoute } from "../../actors/agent/index.ts";
-import { LARGE_BODIES_FEATURE } from "../../actors/message/index.ts";
-import { SMALL_CONTENT_BYTES } from "../../base/config/message-limits.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import { calledOrigin } from "../http/protected-resource.ts";
 import type { ApiContext } from "../request.ts";
 import { MethodNotAllowed, unescaped } from "../rest/router.ts";
 import { refusal } from "../service/validate.ts";
 import { agentAtHost } from "../agent-hosts.ts";
+import { type LargeBodySizes, largeBodySizes } from "./body-sizes.ts";
 
 const PREFIX = "/agents/";
 const ROUTES_HINT =
@@ -34,11 +33,8 @@ export interface RouteTarget extends AgentUrl {
   /** Values of the path's parameters, by name. */
   readonly parameters: ReadonlyMap<string, string>;
   readonly bodyBytesMax: number;
-  /**
-   * Size of the largest body that goes to the actor as one message. A whole message needs more of the actor's memory than its parts, and
-   * the author of a route with `bodyBytesMax` may have chosen that memory for parts.
-   */
-  readonly partBytes: number;
+  /** Undefined if each body goes to the actor at once, as one message. */
+  readonly largeBodies: LargeBodySizes | undefined;
   /** False for an ephemeral agent. */
   readonly isDurable: boolean;
 }
@@ -109,17 +105,16 @@ export function findRoute(
         route.bodyBytesMax ?? Infinity,
         manifest!.limits.messageBytesMax,
       );
-      const prefersParts =
-        route.bodyBytesMax !== undefined &&
-        manifest!.limits.sentBytesMax !== undefined &&
-        kernel.agents.hasFeature(url.agent, LARGE_BODIES_FEATURE);
       const parameters = new Map([...found].map(([key, value]) => [key, unescaped(value)]));
       return {
         ...url,
         route,
         parameters,
         bodyBytesMax,
-        partBytes: prefersParts ? Math.min(bodyBytesMax, SMALL_CONTENT_BYTES) : bodyBytesMax,
+        largeBodies:
+          route.bodyBytesMax === undefined
+            ? undefined
+            : largeBodySizes(kernel, url.agent, bodyBytesMax),
         isDurable: manifest!.durability === "durable",
       };
     }

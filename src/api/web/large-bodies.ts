@@ -1,9 +1,10 @@
 /**
- * Sends a large body to its actor in parts, ahead of the request (see src/actors/message/large-bodies.ts).
+ * Sends the large bodies of routes with `bodyBytesMax`: as one message, or in parts ahead of the request (see body-sizes.ts and
+ * src/actors/message/large-bodies.ts).
  *
  * Owns a queue of such requests for each actor.
  * 1. An actor gets one large body at a time from this node, because the bodies share its memory.
- * 2. A body counts against limits.receivingBytesMax until its actor has it.
+ * 2. A body counts against limits.receivingBytesMax until it is sent.
  * 3. The parts have the id of their request, so a cancellation at any node that removes a waiting part ends the upload.
  */
 import { hash, randomUUID } from "node:crypto";
@@ -24,6 +25,7 @@ import { SINCE, supports } from "../../base/cluster-version.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { ApiContext } from "../request.ts";
 import { clusterVersionOf } from "../service/granting.ts";
+import type { LargeBodySizes } from "./body-sizes.ts";
 import type { RouteTarget } from "./find-route.ts";
 import { PAGE_BYTES } from "../../base/quantities/units.ts";
 
@@ -89,10 +91,11 @@ export class LargeBodies {
     message: AskInput,
     ask: (message: AskInput) => Promise<T>,
   ): Promise<T> {
-    if (message.content.length <= target.partBytes) return ask(message);
+    const sizes = target.largeBodies;
+    if (sizes === undefined || message.content.length <= sizes.partBytes) return ask(message);
     const { receiver } = message;
     const before = this.#queues.get(receiver);
-    const answer = this.#sendLarge(target, message, before, ask);
+    const answer = this.#sendLarge(new Upload(this.#api, target, sizes, message), before, ask);
     const last = Promise.allSettled([before, answer]).then(() => {
       if (this.#queues.get(receiver) === last) this.#queues.delete(receiver);
     });
@@ -101,12 +104,11 @@ export class LargeBodies {
   }
 
   async #sendLarge<T>(
-    target: RouteTarget,
-    message: AskInput,
+    upload: Upload,
     before: Promise<unknown> | undefined,
     ask: (message: AskInput) => Promise<T>,
   ): Promise<T> {
-    const upload = new Upload(this.#api, target, message);
+    const message = upload.request;
     try {
       this.#uploads.add(upload);
       await this.#api.openCalls
@@ -114,6 +116,7 @@ export class LargeBodies {
         .finally(() => this.#uploads.delete(upload));
       // The cancellation may have come after the last part.
       upload.cancellation.signal.throwIfAborted();
+      if (upload.isWhole) return await ask(message);
       const content = hash("sha256", message.content, "buffer");
       release(message.content);
       const headers = { ...message.headers, [BODY_ID_HEADER]: upload.id };
@@ -128,18 +131,23 @@ class Upload {
   readonly id = randomUUID();
   readonly #api: ApiContext;
   readonly #target: RouteTarget;
+  readonly #partBytes: number;
   readonly request: AskInput;
+  /** True if the body needs no parts, and only waits for its turn. */
+  readonly isWhole: boolean;
   readonly cancellation = new AbortController();
   /** True if the actor may have parts. */
   #hasBegun = false;
 
-  constructor(api: ApiContext, target: RouteTarget, request: AskInput) {
+  constructor(api: ApiContext, target: RouteTarget, sizes: LargeBodySizes, request: AskInput) {
     this.#api = api;
     this.#target = target;
+    this.#partBytes = sizes.partBytes;
     this.request = request;
+    this.isWhole = request.content.length <= sizes.wholeBytesMax;
   }
 
-  /** Resolves when the actor has the whole body. Begins after `before`. */
+  /** Resolves when the request can be sent. Begins after `before`. */
   async run(before: Promise<unknown> | undefined): Promise<void> {
     const { agent, route } = this.#target;
     const { length } = this.request.content;
@@ -155,6 +163,7 @@ class Upload {
     try {
       counted.add(length);
       await Promise.race([ended.promise, before]);
+      if (this.isWhole) return;
       for (let at = 0; at < length;) at = await Promise.race([ended.promise, this.#sendPart(at)]);
     } finally {
       clearTimeout(timer);
@@ -171,10 +180,10 @@ class Upload {
 
   /** Resolves with the offset of the next part. */
   async #sendPart(at: number): Promise<number> {
-    const { agent, route, partBytes } = this.#target;
+    const { agent, route } = this.#target;
     const { content, headers } = this.request;
     const id = headers?.[REQUEST_ID_HEADER];
-    const part = this.#part(at, content.subarray(at, at + partBytes), id);
+    const part = this.#part(at, content.subarray(at, at + this.#partBytes), id);
     this.#hasBegun = true;
     const { reply } = await this.#api.kernel.messages.ask({
       ...part,
@@ -187,7 +196,7 @@ class Upload {
     const text =
       next === NO_BODY
         ? `The actor of ${agent} has no free memory for a body of ${content.length} bytes (limits.memoryPagesMax).`
-        : `The actor of ${agent} still runs a version that takes no body in parts, and this route sends a body above ${partBytes} bytes in parts.`;
+        : `The actor of ${agent} still runs a version that takes no body in parts, and this route sends a body of ${content.length} bytes in parts.`;
     throw new CaxtonError("MESSAGE_TOO_LARGE", text);
   }
 

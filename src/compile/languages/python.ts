@@ -10,6 +10,7 @@ import {
   APP_FEATURE,
   BOTH_FEATURE,
   LARGE_BODIES_FEATURE,
+  WHOLE_BODIES_FEATURE,
   SOCKET_RETRIES_FEATURE,
 } from "../../actors/message/index.ts";
 import { VECTORS_FEATURE } from "../../actors/wasm/index.ts";
@@ -137,6 +138,7 @@ export function collectPython(
   const hasHandle = pythonEntry(new Map([[entry, text]]), true) !== undefined;
   const features = [
     LARGE_BODIES_FEATURE,
+    WHOLE_BODIES_FEATURE,
     SOCKET_RETRIES_FEATURE,
     ...(hasHandle ? [] : [APP_FEATURE]),
   ];

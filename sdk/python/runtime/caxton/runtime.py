@@ -27,6 +27,7 @@ _FAILED, _START, _DELIVER, _EXPORT_STATE, _IMPORT_STATE = 0, 3, 4, 5, 6
 _WITH_INSTRUCTIONS = 2
 # As in src/actors/message/large-bodies.ts.
 _BODY_DIGEST_BYTES = 32
+_LARGE_REQUEST_BYTES = 256 * 1024
 
 _agent = None
 # Takes all messages of an agent that has an app or functions for sockets.
@@ -87,6 +88,9 @@ def _handle(message: Message, ctx: Context) -> object:
         from .web.bodies import receive
 
         return receive(message, ctx, handle)
+    # Frameworks keep their copies of earlier bodies in cycles, and the collector counts objects, not bytes.
+    if len(data) > _LARGE_REQUEST_BYTES and "http-method" in message._web_headers:
+        gc.collect()
     return handle(message, ctx)
 
 

@@ -36,6 +36,10 @@ async def handle(message, ctx):
             return Response(bytes(range(250)) * 4000)
         case "/digest":
             return hashlib.sha256(message.content).hexdigest()
+        case "/cycle":
+            request = {"content": message.content}
+            request["self"] = request
+            return len(request["content"])
         case "/broken":
             return Response(broken(), content_type="text/event-stream")
         case "/runs":

@@ -24,7 +24,7 @@ function message(
     route: route!,
     parameters: new Map(),
     bodyBytesMax: 100,
-    partBytes: 100,
+    largeBodies: undefined,
     isDurable: true,
   };
   const empty = { method: "POST", headers: {}, body: Buffer.alloc(0) };

@@ -80,7 +80,7 @@ def _add(id: str, part: Message) -> int:
 
 
 def _allocate(id: str, size: int) -> bool:
-    # Frameworks keep their copies of earlier bodies in cycles, and the collector counts objects, not bytes.
+    # Frees earlier bodies, as runtime.py does for one that arrives with its request.
     gc.collect()
     for seconds in _IDLE_SECONDS_MAX:
         for idle in [other for other, body in _bodies.items() if time.time() - body.last_part_at > seconds]:
