@@ -14,9 +14,11 @@ nearest_packages() {
 }
 
 # Starts from hard links to those packages, and lets npm replace the ones that differ. This takes a tenth of the time of
-# `npm ci`, which setup.sh runs if it fails. npm replaces whole packages, but writes its own list in place.
+# `npm ci`, which setup.sh runs if it fails. npm replaces whole packages, but writes its own list in place. The folder's
+# contents are copied, because it may be a symbolic link, through which npm would change the original.
 reuse_packages() (
-  cp -al "$(nearest_packages "$1/package-lock.json")" "$1" && cd "$1" &&
+  nearest=$(nearest_packages "$1/package-lock.json") && [ -n "$nearest" ] &&
+    cp -al "$nearest/." "$1/node_modules" && cd "$1" &&
     rm -f node_modules/.package-lock.json node_modules/.installed-package-lock.json &&
     npm install --no-save --ignore-scripts --include=dev --include=optional --no-audit --no-fund --loglevel=error >&2 &&
     cp package-lock.json node_modules/.installed-package-lock.json
@@ -27,8 +29,13 @@ if ! commit=$(git rev-parse --quiet --verify "$1^{commit}"); then
   exit 1
 fi
 folder=$PWD/.cache/versions/$commit
+mkdir -p .cache/versions
+# A second run for the same commit waits, and then finds the result of the first one.
+if command -v flock >/dev/null 2>&1; then
+  exec 7>"$folder.lock"
+  flock 7
+fi
 if [ ! -d "$folder" ]; then
-  mkdir -p .cache/versions
   # Unpacks into another folder first, so that an interrupted run leaves no incomplete version.
   unpacked=$(mktemp -d "$folder.XXXXXX")
   git archive "$commit" | tar -x -C "$unpacked"

@@ -129,7 +129,7 @@ export function shown(output: string): RegExp {
   const patternOf = (lines: string): string =>
     oneLine(lines)
       .split("…")
-      .map((part) => part.replace(/[.*+?^${}()|[\]\\]/g, "\\$&"))
+      .map((part) => RegExp.escape(part))
       .join("\\S+");
   const parts = output.split(/^ {2}…\n/m).map(patternOf);
   return new RegExp(`^${parts.join(".*")}$`);

@@ -94,10 +94,9 @@ function base64Forms(secret: string): string[] {
 
 /** Returns a regex for the pattern's first characters, to find candidates quickly. A regex for the whole of a long secret would be too large. */
 function startOf(pattern: Pattern): RegExp {
-  const literal = (form: string): string => form.replaceAll(/[$()*+.?[\\\]^{|}]/g, "\\$&");
   const [first, ...rest] = pattern
     .slice(0, MASKED_LENGTH_MIN)
-    .map((forms) => `(?:${forms.map(literal).join("|")})`);
+    .map((forms) => `(?:${forms.map((form) => RegExp.escape(form)).join("|")})`);
   return new RegExp(`${first}(?=${rest.join("")})`, "g");
 }
 
