@@ -119,6 +119,7 @@ func (s serveSettings) offer(queue string) (*caxtonv1.ServeTasksRequest, error) 
 	return &caxtonv1.ServeTasksRequest{
 		Namespace: namespace, Queue: name, Program: fmt.Sprintf("%.64s-%d-%08x", host, os.Getpid(), rand.Uint32()),
 		Slots: uint32(s.slots), QueueSlots: uint32(s.queueSlots), LeaseMs: uint32(s.lease.Milliseconds()),
+		TakesPieces: true,
 	}, nil
 }
 
@@ -181,7 +182,11 @@ func (q *queueServer) run(ctx context.Context, stop <-chan struct{}) error {
 			q.stream.isIdle = true
 		case response := <-q.stream.responses:
 			q.received(response)
-			for _, task := range response.Tasks {
+			for _, item := range response.Tasks {
+				task := q.stream.pieces.join(item)
+				if task == nil {
+					continue
+				}
 				if handlers.Err() != nil {
 					q.unstarted = append(q.unstarted, task.Lease)
 				} else if !q.isDone() {
@@ -379,22 +384,28 @@ func (q *queueServer) heartbeat() *caxtonv1.ServeTasksRequest {
 
 func (q *queueServer) nextReports() *caxtonv1.ServeTasksRequest {
 	request, size := &caxtonv1.ServeTasksRequest{}, 0
-	add := func(report *caxtonv1.TaskReport) bool {
-		size += proto.Size(report)
-		fits := len(request.Reports) == 0 || size <= requestBytes && len(request.Reports) < reportsMax
-		if fits {
-			request.Reports = append(request.Reports, report)
+	pieceBytes := int(q.stream.terms.GetPieceBytes())
+	add := func(report *caxtonv1.TaskReport) {
+		if report != nil {
+			request.Reports, size = append(request.Reports, report), size+proto.Size(report)
 		}
-		return fits
 	}
 	for lease, attempt := range q.due {
-		if attempt.progress != nil && !add(attempt.progress) {
+		most := proto.Size(attempt.progress) + min(proto.Size(attempt.final), cmp.Or(pieceBytes, math.MaxInt32))
+		if count := len(request.Reports); count > 0 && (size+most > requestBytes || count+2 > reportsMax) {
 			break
 		}
+		add(attempt.progress)
 		attempt.progress = nil
 		if attempt.final != nil {
-			if !add(attempt.final) {
-				break
+			next := q.stream.pieces.cut(attempt.final, pieceBytes)
+			add(next)
+			if next == nil {
+				continue
+			}
+			if next.Kind == caxtonv1.TaskReportKind_TASK_REPORT_KIND_PIECE {
+				q.idleSince = time.Time{}
+				continue
 			}
 			attempt.writtenOn = q.stream
 		}

@@ -28,6 +28,7 @@ type taskStream struct {
 	// terms is nil until the node has admitted the stream.
 	terms       *caxtonv1.TaskTerms
 	heartbeatAt time.Time
+	pieces      pieces
 }
 
 // openTaskStream opens a stream after delay. The stream ends if its node sends nothing for the time of silence.

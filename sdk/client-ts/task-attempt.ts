@@ -119,7 +119,9 @@ export class TaskAttempt {
     let result: unknown;
     try {
       if (this.#reason !== undefined) throw this.#reason;
-      result = await handler(taskOf(message, this, progressed));
+      result = handler(taskOf(message, this, progressed));
+      // Copies a plain result at once, because the next handler may reuse its buffer.
+      if (isThenable(result)) result = await result;
       if (this.isAborted)
         throw new Error(`the handler returned after its abort: ${this.#reason!.message}`);
     } catch (error) {
@@ -159,6 +161,10 @@ export class TaskAttempt {
     const error = text.slice(0, ERROR_CHARACTERS_MAX).toWellFormed();
     this.final = TaskReport.create({ lease: this.lease, kind, error });
   }
+}
+
+function isThenable(value: unknown): value is PromiseLike<unknown> {
+  return typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then === "function";
 }
 
 function taskOf(message: TaskMessage, attempt: TaskAttempt, progressed: () => void): Task {

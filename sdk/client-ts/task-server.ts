@@ -19,11 +19,14 @@ import {
 import { CaxtonError, statusError } from "./caxton-error.ts";
 import type { Channel } from "./channel.ts";
 import { LAPSED, STOPPING, TaskAttempt, type TaskHandler } from "./task-attempt.ts";
+import { Pieces } from "./task-pieces.ts";
 
 const SLOTS_DEFAULT = 10;
 const LEASE_DEFAULT_MS = 30_000;
 const REPORTS_MAX = 1000;
 const REQUEST_BYTES = 1024 * 1024;
+/** Size of the reports that may wait for the connection. Heartbeats wait behind them. */
+const UNWRITTEN_BYTES = 256 * 1024;
 const BACKOFF_FIRST_MS = 50;
 /** Time that the default lease lasts after a stream has broken. */
 const BROKEN_LEASE_MS = 5000;
@@ -88,6 +91,9 @@ export class QueueServer implements TaskServer {
   #stream: Stream | undefined;
   /** Set when the present stream's node has sent them. */
   #terms: TaskTerms | undefined;
+  #pieces = new Pieces();
+  /** Size of the reports that the present stream's connection has not taken. */
+  #unwritten = { bytes: 0 };
   /** Ends the present stream. */
   #giveUp = (): void => undefined;
   #heardMs = 0;
@@ -113,7 +119,7 @@ export class QueueServer implements TaskServer {
       .slice(0, 64);
     const program = `${host}-${process.pid}-${randomBytes(4).toString("hex")}`;
     const offer = { namespace: namespace!, queue: name, program, slots, queueSlots };
-    this.#offer = ServeTasksRequest.create({ ...offer, leaseMs });
+    this.#offer = ServeTasksRequest.create({ ...offer, leaseMs, takesPieces: true });
     this.#leaseMs = leaseMs || LEASE_DEFAULT_MS;
     this.#channel = channel;
     this.#handler = handler;
@@ -214,6 +220,7 @@ export class QueueServer implements TaskServer {
       );
       this.#stream = stream;
       this.#heardMs = performance.now();
+      [this.#pieces, this.#unwritten] = [new Pieces(), { bytes: 0 }];
       this.#written.clear();
       for (const attempt of this.#attempts.values()) {
         if (attempt.final?.kind !== TaskReportKind.SUCCEEDED)
@@ -252,7 +259,10 @@ export class QueueServer implements TaskServer {
       if (attempt?.final?.kind === TaskReportKind.SUCCEEDED && attempt.ended(safeMs) === LAPSED)
         this.#warn("a result may have come too late: its lease had lapsed");
     }
-    if (this.#stream !== undefined) for (const task of tasks) this.#take(task);
+    for (const item of this.#stream === undefined ? [] : tasks) {
+      const task = this.#pieces.join(item);
+      if (task !== undefined) this.#take(task);
+    }
     this.#startFresh();
     this.#closeIfDone();
   }
@@ -298,24 +308,37 @@ export class QueueServer implements TaskServer {
       this.#isFlushing = false;
       if (this.#terms === undefined) return;
       // While the connection takes no more data, newer progress replaces the progress that waits.
-      while (this.#stream?.writableNeedDrain === false && this.#due.size > 0) this.#writeReports();
+      while (this.#isWritable() && this.#due.size > 0) this.#writeReports(this.#terms);
     });
   }
 
-  #writeReports(): void {
+  #isWritable(): boolean {
+    return this.#stream?.writableNeedDrain === false && this.#unwritten.bytes < UNWRITTEN_BYTES;
+  }
+
+  #writeReports({ pieceBytes }: TaskTerms): void {
     const reports: TaskReport[] = [];
     let bytes = 0;
     for (const attempt of this.#due) {
-      const own = [attempt.progress ?? [], attempt.final ?? []].flat();
-      bytes += own.reduce((sum, { content, error }) => sum + content.length + error.length, 0);
-      const isFull = bytes > REQUEST_BYTES || reports.length + own.length > REPORTS_MAX;
+      const { progress, final } = attempt;
+      const mostBytes = bytesOf(progress) + Math.min(bytesOf(final), pieceBytes || Infinity);
+      const isFull = bytes + mostBytes > REQUEST_BYTES || reports.length + 2 > REPORTS_MAX;
       if (isFull && reports.length > 0) break;
-      for (const report of own) reports.push(report);
-      this.#due.delete(attempt);
+      const next = final && this.#pieces.cut(final, pieceBytes);
+      for (const report of [progress, next]) if (report !== undefined) reports.push(report);
+      bytes += bytesOf(progress) + bytesOf(next);
       attempt.progress = undefined;
-      if (attempt.final !== undefined) this.#written.add(attempt);
+      if (next?.kind === TaskReportKind.PIECE) this.#idleMs = undefined;
+      else if (next !== undefined) this.#written.add(attempt);
+      if (final === undefined || this.#written.has(attempt)) this.#due.delete(attempt);
     }
-    if (reports.length > 0) this.#stream!.write({ ...NO_FIELDS, reports });
+    if (reports.length === 0) return;
+    const unwritten = this.#unwritten;
+    unwritten.bytes += bytes;
+    this.#stream!.write({ ...NO_FIELDS, reports }, () => {
+      unwritten.bytes -= bytes;
+      if (this.#due.size > 0) this.#flushSoon();
+    });
   }
 
   #heartbeat(): void {
@@ -327,7 +350,7 @@ export class QueueServer implements TaskServer {
   #check(): void {
     const nowMs = performance.now();
     const leaseMs = this.#leaseMs;
-    // A large task may still be arriving from before the freeze, and would pass for a new one.
+    // A task may still be arriving from before the freeze, and would pass for a new one.
     if (nowMs - this.#checkedMs > leaseMs) this.#giveUp();
     // A process that was busy reads its sockets first.
     const wasBusy = nowMs - this.#checkedMs > 2 * CHECK_MS && !this.#wasBusy;
@@ -375,3 +398,7 @@ export class QueueServer implements TaskServer {
 }
 
 const NO_FIELDS = ServeTasksRequest.create();
+
+function bytesOf(report: TaskReport | undefined): number {
+  return report === undefined ? 0 : report.content.length + report.error.length;
+}

@@ -1,4 +1,5 @@
 /** The behaviours of a program that serves a queue. The command `serve` in driver.ts describes the handler. */
+import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, vi } from "vitest";
@@ -16,6 +17,8 @@ export const HELD = { result: '{"held":true}', type: "application/json" };
 const OFTEN = { ...PATIENTLY, interval: 10 };
 /** Short, but a busy machine still renews it in time. */
 const LEASE_MS = 3000;
+/** Has time for the 1 MiB that may be in flight before a renewal. */
+const SLOW_LEASE_MS = 6000;
 /** Outlasts any test. */
 const LONG_LEASE_MS = 3_600_000;
 
@@ -71,10 +74,50 @@ export const TASKS: Behaviours = {
     expect(outcomes).toMatchObject([HELD, { result: "", type: "text/plain" }]);
     const facts = { attempt: 1, sender: agent.address(queue) };
     expect(program.attempts()).toMatchObject([facts, facts]);
-    // Above gRPC's default limit.
-    const bytes = 5 * MIB;
-    expect(await agent.run({ queue, bytes }, `${queue}-large`)).toMatchObject({ result: bytes });
+    // Ends with a whole piece.
+    const bytes = MIB;
+    expect(await agent.runAll({ queue, bytes, inputs: [0, 1, 2] }, `${queue}-large`)).toMatchObject(
+      range(3).map(() => ({ result: bytes, isEcho: true })),
+    );
   },
+
+  "keeps its leases while an input and a result each take longer than one to pass": (scene) =>
+    behindProxies(scene, ["a"], async (client, [proxy]) => {
+      const { agent, name: queue } = scene;
+      const program = await serving(client, queue, { leaseMs: SLOW_LEASE_MS });
+      const held = agent.run({ queue, inputs: ["hold"], attemptsMax: 1 });
+      await program.attempted(1);
+      const bytes = 7 * MIB + 1;
+      proxy!.disturb({ bytesPerSecond: bytes / (SLOW_LEASE_MS / 1000 + 1) });
+      const outcome = await agent.run({ queue, bytes, attemptsMax: 1 }, `${queue}-large`);
+      expect(outcome).toMatchObject({ result: bytes, isEcho: true });
+      await program.release();
+      expect(await held).toMatchObject(HELD);
+    }),
+
+  "drops the pieces of a task that its node has taken back": (scene) =>
+    withStandIn(scene, LONG_LEASE_MS, async (node, program) => {
+      const piece = (lease: string, text: string) => ({ ...taskOf(lease, text), isPiece: true });
+      node.write({ tasks: [piece("withdrawn", "re"), piece("whole", "no")] });
+      node.write({ tasks: [piece("whole", "th"), taskOf("whole", "ing")] });
+      expect(await program.attempted(1)).toMatchObject([{ key: "whole", text: "nothing" }]);
+    }),
+
+  "writes a result from its start on each new stream": (scene) =>
+    withStandIn(scene, LONG_LEASE_MS, async (node) => {
+      const content = randomBytes(1000);
+      const bytes = { contentType: "application/octet-stream", content };
+      node.write({ tasks: [{ ...taskOf("echo", ""), ...bytes }] });
+      for (const _ of range(2)) {
+        await vi.waitUntil(() => node.ended().length > 0, OFTEN);
+        expect(node.requests.flatMap(({ reports }) => reports)).toMatchObject([
+          { kind: TaskReportKind.PIECE, content: content.subarray(0, 512) },
+          { kind: TaskReportKind.SUCCEEDED, ...bytes, content: content.subarray(512) },
+        ]);
+        node.stream!.removeAllListeners("data").end();
+        node.requests.length = 0;
+      }
+    }),
 
   async "retries a failed attempt with the same key and the last progress"(scene) {
     const { agent, name: queue } = scene;

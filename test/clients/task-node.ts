@@ -41,7 +41,10 @@ export class TaskNode implements Disposable {
   /** Returns the leases that have a final report. */
   ended(): string[] {
     const reports = this.requests.flatMap((request) => request.reports);
-    return reports.filter(({ kind }) => kind !== TaskReportKind.PROGRESS).map(({ lease }) => lease);
+    const { PROGRESS, PIECE } = TaskReportKind;
+    return reports
+      .filter(({ kind }) => kind !== PROGRESS && kind !== PIECE)
+      .map(({ lease }) => lease);
   }
 
   [Symbol.dispose](): void {
@@ -53,6 +56,7 @@ export class TaskNode implements Disposable {
     this.stream = stream;
     stream.on("data", (request: ServeTasksRequest) => this.requests.push(request));
     stream.on("end", () => stream.end());
-    this.write({ terms: { leaseMs: 0, heartbeatMs: HEARTBEAT_MS, resultBytesMax: 1024 } });
+    const terms = { leaseMs: 0, heartbeatMs: HEARTBEAT_MS, resultBytesMax: 1024, pieceBytes: 512 };
+    this.write({ terms });
   }
 }

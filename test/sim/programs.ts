@@ -254,6 +254,8 @@ class Program {
     };
     return {
       isBehind: false,
+      unsent: [],
+      withdraw: () => false,
       saved: () => undefined,
       task: (task) => send(() => this.#run(task)),
       answered: (lease, answer) => send(() => answered(lease, answer)),

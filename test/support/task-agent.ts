@@ -29,8 +29,13 @@ export async function onMessage(message, ctx) {
     };
     const more = watches ? { onProgress, signal: stop.signal } : {};
     try {
-      const result = await ctx.task(queue, bytes ? new Uint8Array(bytes).fill(7) : input, { ...options, ...more });
-      return { result: bytes ? result.content.length : result.text, type: result.contentType, progress };
+      const content = bytes && new Uint8Array(bytes).fill(7);
+      // Marks each 100 KB, which shows pieces that have changed their places.
+      for (let at = 1e5; at < bytes; at += 1e5) content[at] = at / 1e5 + input;
+      const result = await ctx.task(queue, content ?? input, { ...options, ...more });
+      let isEcho = content && true;
+      for (let at = 0; at < bytes; at += 1e5) isEcho &&= content[at] === result.content[at];
+      return { result: bytes ? result.content.length : result.text, type: result.contentType, progress, isEcho };
     } catch (error) {
       if (undo) await ctx.task(undo, input);
       return { code: error.code ?? "", error: error.message, progress };
@@ -90,7 +95,7 @@ const SOURCES = { typescript: { "index.ts": TYPESCRIPT }, python: { "agent.py": 
 export interface Order {
   queue: string;
   inputs?: unknown[];
-  /** Size of an input of bytes, in place of `inputs`. */
+  /** Size of an input of bytes. A number in `inputs` varies them. */
   bytes?: number;
   watches?: boolean;
   abortsAtProgress?: boolean;
@@ -109,6 +114,8 @@ export interface Outcome {
   code?: string;
   error?: string;
   progress: string[];
+  /** Whether the result of an input of bytes has the same marks. Only in TypeScript. */
+  isEcho?: boolean;
 }
 
 /** Resolves when the attempt is aborted. */

@@ -7,6 +7,8 @@ export interface NetworkFault {
   readonly held?: readonly Direction[];
   /** Time by which data is late, in both directions. */
   readonly delayMs?: number;
+  /** Speed of each direction of a connection. */
+  readonly bytesPerSecond?: number;
   /** Closes all connections, and refuses new ones. */
   readonly isCut?: boolean;
 }
@@ -100,6 +102,7 @@ export class TcpProxy {
   /** Passes data on. Each piece waits for the one before, so that a fault does not change the order. */
   #forward(direction: Direction, from: Socket, to: Socket): void {
     let last = Promise.resolve();
+    let passedMs = 0;
     from.on("data", (bytes) => {
       if (direction === "answers") {
         if (this.#isSwallowing) {
@@ -109,8 +112,9 @@ export class TcpProxy {
         const isLast = this.#lastAnswer !== undefined && bytes.includes(this.#lastAnswer);
         if (isLast) this.swallowAnswers();
       }
-      const { delayMs = 0 } = this.#fault;
-      const dueMs = performance.now() + delayMs;
+      const { delayMs = 0, bytesPerSecond = Infinity } = this.#fault;
+      passedMs = Math.max(passedMs, performance.now()) + (1000 * bytes.length) / bytesPerSecond;
+      const dueMs = passedMs + delayMs;
       if (delayMs > 0) this.affected++;
       last = last.then(async () => {
         await this.#passage(direction, dueMs);

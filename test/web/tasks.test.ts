@@ -6,10 +6,12 @@ import { connect } from "../../sdk/client-ts/index.ts";
 import { LastingEffectKind, WaitKind } from "../../src/gen/caxton/v1/actor.ts";
 import {
   type ServeTasksRequest,
+  type ServeTasksResponse,
   TaskReport,
   TaskReportKind,
 } from "../../src/gen/caxton/v1/task.ts";
 import { Jobs } from "../support/cancelled-jobs.ts";
+import { MIB } from "../support/large-contents.ts";
 import { reservePort } from "../support/ports.ts";
 import { RawProgram } from "../support/raw-program.ts";
 import { aborted, TaskAgent, testTasks } from "../support/task-agent.ts";
@@ -257,6 +259,62 @@ test("a result counts only if its handler has returned before the abort", async 
   ]);
 });
 
+test("a handler may return a buffer that it reuses", async () => {
+  const inputs = ["a", "b", "c", "d"];
+  await agent.send({ queue: "reused", inputs });
+  await until(async () => (await agent.queue("reused"))?.waiting === inputs.length);
+  const scratch = Buffer.alloc(1);
+  agent.serve("reused", ({ text }) => scratch.fill(text));
+  expect(await agent.outcomes("reused")).toMatchObject(inputs.map((result) => ({ result })));
+});
+
+describe("a large input", () => {
+  // Exceeds what gRPC reads ahead.
+  const bytes = 8 * MIB;
+
+  /** Resolves when the first piece has arrived. The program then reads no more. */
+  async function stalled(offer: Partial<ServeTasksRequest>): Promise<RawProgram> {
+    const program = raw({ ...offer, takesPieces: true });
+    program.stream.on("data", function pause({ tasks }: ServeTasksResponse) {
+      if (tasks.length > 0) program.stream.pause().off("data", pause);
+    });
+    expect(await program.task()).toMatchObject({ isPiece: true });
+    return program;
+  }
+
+  test("arrives whole at a program that takes no pieces", async () => {
+    await agent.send({ queue: "uncut", bytes });
+    const { content, isPiece } = await raw({ queue: "uncut" }).task();
+    expect([content.length, isPiece]).toEqual([bytes, false]);
+  });
+
+  test("is taken back if its task ends on the way, which frees its slot", async () => {
+    await agent.send({ queue: "withdrawn", bytes }, "withdrawn-large");
+    const program = await stalled({ queue: "withdrawn" });
+    await node.client.cancel(agent.address("withdrawn-large"), "withdrawn");
+    await agent.send({ queue: "withdrawn", inputs: ["small"] });
+    await until(async () => {
+      program.write({});
+      const [task] = await tasksIn("withdrawn");
+      return task?.sender === agent.address("withdrawn") && task.program === "raw";
+    });
+    program.stream.resume();
+    await until(() => program.tasks.some(({ isPiece }) => !isPiece));
+    const whole = program.tasks.filter(({ isPiece }) => !isPiece);
+    expect(whole.map(({ content }) => String(content))).toEqual(["small"]);
+  });
+
+  test("costs no attempt if its program leaves on the way, until that has happened five times", async () => {
+    const outcome = agent.run({ queue: "cut", bytes, attemptsMax: 1 });
+    for (let count = 1; count <= 5; count++)
+      (await stalled({ queue: "cut", program: `raw-${count}` })).stream.cancel();
+    expect(await outcome).toMatchObject({
+      code: "TASK_FAILED",
+      error: expect.stringContaining("last raw-5, broke 5 times") as string,
+    });
+  });
+});
+
 describe("a queue", () => {
   test("runs no more tasks than the lowest limit of its programs", async () => {
     let [running, most] = [0, 0];
@@ -446,6 +504,19 @@ describe("bad input", () => {
     const [program, outcome] = [raw({ queue: "json" }), agent.run({ queue: "json" })];
     await program.succeed((await program.task()).lease, "{", "application/json");
     expect(await outcome).toMatchObject({ code: "TASK_REJECTED" });
+  });
+
+  test.each([
+    ["is short", [["one", 1]]],
+    ["interrupts another result", [["one"], ["two"]]],
+    ["exceeds the limit", Array.from({ length: 129 }, () => ["one"])],
+  ] as [string, [string, number?][]][])("a piece that %s ends the stream", async (_, pieces) => {
+    const program = raw({ queue: "pieces" });
+    for (const [lease, length = 256 * 1024] of pieces) {
+      const piece = { lease, kind: TaskReportKind.PIECE, content: Buffer.alloc(length) };
+      program.write({ reports: [TaskReport.create(piece)] });
+    }
+    expect((await program.ended)?.message).toMatch(/INVALID_ARGUMENT.*reports.content/s);
   });
 
   test("progress that does not fit its type arrives as bytes", async () => {

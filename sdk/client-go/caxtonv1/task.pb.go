@@ -22,7 +22,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// All kinds but PROGRESS are final.
+// All kinds but PROGRESS and PIECE are final.
 type TaskReportKind int32
 
 const (
@@ -38,6 +38,8 @@ const (
 	TaskReportKind_TASK_REPORT_KIND_REJECTED TaskReportKind = 4
 	// Like FAILED, but the attempt was cut off, so it may have taken effect.
 	TaskReportKind_TASK_REPORT_KIND_INTERRUPTED TaskReportKind = 5
+	// The content is the next `piece_bytes` of a result. The SUCCEEDED report has the rest.
+	TaskReportKind_TASK_REPORT_KIND_PIECE TaskReportKind = 6
 )
 
 // Enum value maps for TaskReportKind.
@@ -49,6 +51,7 @@ var (
 		3: "TASK_REPORT_KIND_FAILED",
 		4: "TASK_REPORT_KIND_REJECTED",
 		5: "TASK_REPORT_KIND_INTERRUPTED",
+		6: "TASK_REPORT_KIND_PIECE",
 	}
 	TaskReportKind_value = map[string]int32{
 		"TASK_REPORT_KIND_UNSPECIFIED": 0,
@@ -57,6 +60,7 @@ var (
 		"TASK_REPORT_KIND_FAILED":      3,
 		"TASK_REPORT_KIND_REJECTED":    4,
 		"TASK_REPORT_KIND_INTERRUPTED": 5,
+		"TASK_REPORT_KIND_PIECE":       6,
 	}
 )
 
@@ -87,7 +91,7 @@ func (TaskReportKind) EnumDescriptor() ([]byte, []int) {
 	return file_caxton_v1_task_proto_rawDescGZIP(), []int{0}
 }
 
-// The node reads fields 1 to 7 only in the first request of a stream.
+// The node reads fields 1 to 7 and 12 only in the first request of a stream.
 type ServeTasksRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -109,7 +113,9 @@ type ServeTasksRequest struct {
 	// Asks for no further tasks on this stream.
 	Draining bool `protobuf:"varint,10,opt,name=draining,proto3" json:"draining,omitempty"`
 	// Ends the stream. The node puts the tasks without a final report back into the queue, and does not count their attempts.
-	Done          bool `protobuf:"varint,11,opt,name=done,proto3" json:"done,omitempty"`
+	Done bool `protobuf:"varint,11,opt,name=done,proto3" json:"done,omitempty"`
+	// Says that the program joins the pieces of an input. Otherwise each input must arrive within half of a lease.
+	TakesPieces   bool `protobuf:"varint,12,opt,name=takes_pieces,json=takesPieces,proto3" json:"takes_pieces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -217,6 +223,13 @@ func (x *ServeTasksRequest) GetDraining() bool {
 func (x *ServeTasksRequest) GetDone() bool {
 	if x != nil {
 		return x.Done
+	}
+	return false
+}
+
+func (x *ServeTasksRequest) GetTakesPieces() bool {
+	if x != nil {
+		return x.TakesPieces
 	}
 	return false
 }
@@ -392,8 +405,10 @@ type TaskTerms struct {
 	LeaseMs        uint32                 `protobuf:"varint,1,opt,name=lease_ms,json=leaseMs,proto3" json:"lease_ms,omitempty"`
 	HeartbeatMs    uint32                 `protobuf:"varint,2,opt,name=heartbeat_ms,json=heartbeatMs,proto3" json:"heartbeat_ms,omitempty"`
 	ResultBytesMax uint32                 `protobuf:"varint,3,opt,name=result_bytes_max,json=resultBytesMax,proto3" json:"result_bytes_max,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Size of a piece of a content. 0 if the node takes no pieces.
+	PieceBytes    uint32 `protobuf:"varint,4,opt,name=piece_bytes,json=pieceBytes,proto3" json:"piece_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TaskTerms) Reset() {
@@ -447,6 +462,13 @@ func (x *TaskTerms) GetResultBytesMax() uint32 {
 	return 0
 }
 
+func (x *TaskTerms) GetPieceBytes() uint32 {
+	if x != nil {
+		return x.PieceBytes
+	}
+	return 0
+}
+
 // One attempt at a task.
 type Task struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -465,7 +487,10 @@ type Task struct {
 	// Time after which the node ends the attempt; 0 without a limit.
 	TimeoutMs int64 `protobuf:"varint,9,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	// W3C trace context; empty if the task is not traced.
-	Traceparent   string `protobuf:"bytes,10,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
+	Traceparent string `protobuf:"bytes,10,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
+	// If set, this is no task yet, and has only the lease and the next bytes of the content. The next item continues it. If
+	// that item has another lease, the node has taken the task back, and the program drops its pieces.
+	IsPiece       bool `protobuf:"varint,11,opt,name=is_piece,json=isPiece,proto3" json:"is_piece,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -568,6 +593,13 @@ func (x *Task) GetTraceparent() string {
 		return x.Traceparent
 	}
 	return ""
+}
+
+func (x *Task) GetIsPiece() bool {
+	if x != nil {
+		return x.IsPiece
+	}
+	return false
 }
 
 type Queue struct {
@@ -985,7 +1017,7 @@ var File_caxton_v1_task_proto protoreflect.FileDescriptor
 
 const file_caxton_v1_task_proto_rawDesc = "" +
 	"\n" +
-	"\x14caxton/v1/task.proto\x12\tcaxton.v1\x1a\x1cgoogle/api/annotations.proto\"\xc0\x02\n" +
+	"\x14caxton/v1/task.proto\x12\tcaxton.v1\x1a\x1cgoogle/api/annotations.proto\"\xe3\x02\n" +
 	"\x11ServeTasksRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x14\n" +
 	"\x05queue\x18\x02 \x01(\tR\x05queue\x12\x18\n" +
@@ -999,7 +1031,8 @@ const file_caxton_v1_task_proto_rawDesc = "" +
 	"\areports\x18\t \x03(\v2\x15.caxton.v1.TaskReportR\areports\x12\x1a\n" +
 	"\bdraining\x18\n" +
 	" \x01(\bR\bdraining\x12\x12\n" +
-	"\x04done\x18\v \x01(\bR\x04done\"\xa4\x01\n" +
+	"\x04done\x18\v \x01(\bR\x04done\x12!\n" +
+	"\ftakes_pieces\x18\f \x01(\bR\vtakesPieces\"\xa4\x01\n" +
 	"\n" +
 	"TaskReport\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\tR\x05lease\x12-\n" +
@@ -1013,11 +1046,13 @@ const file_caxton_v1_task_proto_rawDesc = "" +
 	"\arenewed\x18\x03 \x03(\tR\arenewed\x12\x12\n" +
 	"\x04stop\x18\x04 \x03(\tR\x04stop\x12\x1a\n" +
 	"\baccepted\x18\x05 \x03(\tR\baccepted\x12\x18\n" +
-	"\arefused\x18\x06 \x03(\tR\arefused\"s\n" +
+	"\arefused\x18\x06 \x03(\tR\arefused\"\x94\x01\n" +
 	"\tTaskTerms\x12\x19\n" +
 	"\blease_ms\x18\x01 \x01(\rR\aleaseMs\x12!\n" +
 	"\fheartbeat_ms\x18\x02 \x01(\rR\vheartbeatMs\x12(\n" +
-	"\x10result_bytes_max\x18\x03 \x01(\rR\x0eresultBytesMax\"\xc5\x02\n" +
+	"\x10result_bytes_max\x18\x03 \x01(\rR\x0eresultBytesMax\x12\x1f\n" +
+	"\vpiece_bytes\x18\x04 \x01(\rR\n" +
+	"pieceBytes\"\xe0\x02\n" +
 	"\x04Task\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\tR\x05lease\x12'\n" +
 	"\x0fidempotency_key\x18\x02 \x01(\tR\x0eidempotencyKey\x12\x18\n" +
@@ -1030,7 +1065,8 @@ const file_caxton_v1_task_proto_rawDesc = "" +
 	"\n" +
 	"timeout_ms\x18\t \x01(\x03R\ttimeoutMs\x12 \n" +
 	"\vtraceparent\x18\n" +
-	" \x01(\tR\vtraceparent\"\xec\x01\n" +
+	" \x01(\tR\vtraceparent\x12\x19\n" +
+	"\bis_piece\x18\v \x01(\bR\aisPiece\"\xec\x01\n" +
 	"\x05Queue\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1061,14 +1097,15 @@ const file_caxton_v1_task_proto_rawDesc = "" +
 	"\x05queue\x18\x02 \x01(\tR\x05queue\x12\x1b\n" +
 	"\ttasks_max\x18\x03 \x01(\rR\btasksMax\">\n" +
 	"\x11ListTasksResponse\x12)\n" +
-	"\x05tasks\x18\x01 \x03(\v2\x13.caxton.v1.OpenTaskR\x05tasks*\xcf\x01\n" +
+	"\x05tasks\x18\x01 \x03(\v2\x13.caxton.v1.OpenTaskR\x05tasks*\xeb\x01\n" +
 	"\x0eTaskReportKind\x12 \n" +
 	"\x1cTASK_REPORT_KIND_UNSPECIFIED\x10\x00\x12\x1d\n" +
 	"\x19TASK_REPORT_KIND_PROGRESS\x10\x01\x12\x1e\n" +
 	"\x1aTASK_REPORT_KIND_SUCCEEDED\x10\x02\x12\x1b\n" +
 	"\x17TASK_REPORT_KIND_FAILED\x10\x03\x12\x1d\n" +
 	"\x19TASK_REPORT_KIND_REJECTED\x10\x04\x12 \n" +
-	"\x1cTASK_REPORT_KIND_INTERRUPTED\x10\x052\xb9\x02\n" +
+	"\x1cTASK_REPORT_KIND_INTERRUPTED\x10\x05\x12\x1a\n" +
+	"\x16TASK_REPORT_KIND_PIECE\x10\x062\xb9\x02\n" +
 	"\vTaskService\x12M\n" +
 	"\n" +
 	"ServeTasks\x12\x1c.caxton.v1.ServeTasksRequest\x1a\x1d.caxton.v1.ServeTasksResponse(\x010\x01\x12a\n" +

@@ -41,6 +41,8 @@ type TaskServiceClient interface {
 	// - answers each lease in `held` with `renewed` or `stop`, and each final report with `accepted` or `refused`. An answer
 	//   can take long while a partition moves. It also sends `stop` unasked, and renews the leases itself while it does not
 	//   read the stream.
+	// - sends a content above `piece_bytes` in pieces if the program `takes_pieces`, so that answers pass between them. Until
+	//   a task is written whole, each request renews its lease, and the node may take it back without notice.
 	// - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
 	// - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
 	//   its rights. It takes no compression.
@@ -62,6 +64,9 @@ type TaskServiceClient interface {
 	//    further task. If no node answers in time, it ends the stream without `done`.
 	// 6. keeps the newest progress of each attempt, because a node may die before it has stored it. It writes that progress
 	//    again on each new stream, once, and before the attempt's unanswered final report. A SUCCEEDED report needs none.
+	// 7. writes a result above `piece_bytes` in pieces, from its start on each new stream, and one result after the other.
+	//    It writes a piece only when the connection has taken the previous one, so that heartbeats and small reports pass
+	//    between them. For a stop, each piece counts as an answer.
 	ServeTasks(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ServeTasksRequest, ServeTasksResponse], error)
 	// Lists the queues that have tasks or programs.
 	ListQueues(ctx context.Context, in *ListQueuesRequest, opts ...grpc.CallOption) (*ListQueuesResponse, error)
@@ -127,6 +132,8 @@ type TaskServiceServer interface {
 	// - answers each lease in `held` with `renewed` or `stop`, and each final report with `accepted` or `refused`. An answer
 	//   can take long while a partition moves. It also sends `stop` unasked, and renews the leases itself while it does not
 	//   read the stream.
+	// - sends a content above `piece_bytes` in pieces if the program `takes_pieces`, so that answers pass between them. Until
+	//   a task is written whole, each request renews its lease, and the node may take it back without notice.
 	// - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
 	// - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
 	//   its rights. It takes no compression.
@@ -148,6 +155,9 @@ type TaskServiceServer interface {
 	//    further task. If no node answers in time, it ends the stream without `done`.
 	// 6. keeps the newest progress of each attempt, because a node may die before it has stored it. It writes that progress
 	//    again on each new stream, once, and before the attempt's unanswered final report. A SUCCEEDED report needs none.
+	// 7. writes a result above `piece_bytes` in pieces, from its start on each new stream, and one result after the other.
+	//    It writes a piece only when the connection has taken the previous one, so that heartbeats and small reports pass
+	//    between them. For a stop, each piece counts as an answer.
 	ServeTasks(grpc.BidiStreamingServer[ServeTasksRequest, ServeTasksResponse]) error
 	// Lists the queues that have tasks or programs.
 	ListQueues(context.Context, *ListQueuesRequest) (*ListQueuesResponse, error)

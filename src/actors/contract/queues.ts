@@ -24,7 +24,11 @@ export interface ProgramOffer {
 export interface ProgramEvents {
   /** True while the program has not read its earlier tasks. It then gets no further ones. */
   readonly isBehind: boolean;
+  /** The leases of the tasks that are not written completely, oldest first. The program can't renew them. */
+  readonly unsent: Iterable<string>;
   task(task: OfferedTask): void;
+  /** Takes a task back. Returns false if it is written completely. */
+  withdraw(lease: string): boolean;
   answered(lease: string, answer: "renewed" | "stop" | "accepted" | "refused"): void;
   /** Called when `unsavedBytes` of the session has fallen. */
   saved(): void;
@@ -74,11 +78,11 @@ export interface TaskContent {
   readonly content: Uint8Array;
 }
 
-/** How an attempt has ended. A task is `released` if it has not reached the program. */
+/** How an attempt has ended. A task is `released` if it has not reached the program, and `isCutOff` if a broken stream was the reason. */
 export type AttemptEnd =
   | ({ readonly kind: "succeeded" } & TaskContent)
   | { readonly kind: "failed" | "rejected" | "interrupted"; readonly error: string }
-  | { readonly kind: "released" };
+  | { readonly kind: "released"; readonly isCutOff?: boolean };
 
 /** A queue. In the answer of one partition, only the home partition has the programs. */
 export interface QueueInfo {

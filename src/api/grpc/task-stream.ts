@@ -5,6 +5,7 @@
  * 1. A program that has not read its tasks gets no further ones.
  * 2. The stream is not read while too many answers are unread, or too many bytes of its reports are not durable. In the second case the
  *    node renews the leases itself.
+ * 3. Tasks are written only as fast as the connection takes them, so that answers don't wait behind them.
  */
 import type { ServerDuplexStream } from "@grpc/grpc-js";
 import type { OfferedTask, ProgramEvents, ProgramSession } from "../../actors/contract/index.ts";
@@ -19,14 +20,13 @@ import {
 import type { OpenCall } from "../open-calls.ts";
 import { type ApiContext, type IncomingCall, nodeIsStopping } from "../request.ts";
 import { servingIn } from "../service/access-rules.ts";
-import { encodeTask, endOf, offerOf, progressOf } from "../service/task-service.ts";
+import { endOf, offerOf, progressOf } from "../service/task-service.ts";
 import { requestOf } from "./decode.ts";
 import { RequestStream } from "./request-stream.ts";
+import { ITEM_BYTES, PIECE_BYTES, ResultPieces, UnsentTasks } from "./task-pieces.ts";
 
-/** Size at which a response takes no further task, and of the unread tasks or answers at which a program is behind. */
-const RESPONSE_BYTES = MIB;
-/** Approximate size of an answer, or of a task without its content. */
-const ITEM_BYTES = 64;
+/** Size of the unread tasks or answers at which a program is behind. */
+const BEHIND_BYTES = MIB;
 /** Share of limits.inflightBytesMax for the reports of one stream. */
 const REPORT_BYTES_SHARE = 1 / 4;
 
@@ -54,8 +54,11 @@ export class TaskStream implements ProgramEvents {
   #unwatch: (() => void) | undefined;
   /** The next response, if it has anything yet. */
   #response: ServeTasksResponse | undefined;
-  #responseBytes = 0;
-  readonly #unread = { bytes: 0, answers: 0 };
+  readonly #unsent = new UnsentTasks();
+  /** Counts the tasks from their write, and the answers from their arrival, until the connection has taken them. */
+  readonly #unread = { taskBytes: 0, answers: 0 };
+  readonly #resultBytesMax: number;
+  readonly #results: ResultPieces;
   /** Kinds of the final reports that have no answer, by lease. */
   readonly #finals = new Map<string, string>();
   #isEnded = false;
@@ -64,6 +67,8 @@ export class TaskStream implements ProgramEvents {
     this.#stream = stream;
     this.#ports = ports;
     this.#requests = new RequestStream(stream, ports.api.receiving, this.#refuse);
+    this.#resultBytesMax = ports.api.config.current.limits.messageBytesMax;
+    this.#results = new ResultPieces(this.#resultBytesMax, (bytes) => this.#requests.kept(bytes));
   }
 
   start(): void {
@@ -100,11 +105,12 @@ export class TaskStream implements ProgramEvents {
     this.#unwatch = api.pipeline.watch(access, call, this.#refuse);
     const session = (this.#session = api.kernel.queues.serve(offer, this));
     const { heartbeatMs } = session;
-    const resultBytesMax = api.config.current.limits.messageBytesMax;
+    const sizes = { resultBytesMax: this.#resultBytesMax, pieceBytes: PIECE_BYTES };
     this.#queue = offer.queue;
-    this.#next(0).terms = { leaseMs: offer.leaseMs, heartbeatMs, resultBytesMax };
+    this.#unsent.hasPieces = request.takesPieces;
+    this.#next().terms = { leaseMs: offer.leaseMs, heartbeatMs, ...sizes };
     this.#heartbeat = setInterval(() => {
-      if (this.#stream.writableLength === 0) this.#next(0);
+      if (this.#stream.writableLength === 0) this.#next();
       if (this.#hasUnsaved) session.renewAll();
     }, heartbeatMs);
     // The partitions would release a lease that `held` lacks before they get its report.
@@ -117,30 +123,46 @@ export class TaskStream implements ProgramEvents {
     for (const report of reports) {
       if (report.kind === TaskReportKind.PROGRESS)
         session.progress(report.lease, progressOf(report));
-      else if (!this.#finals.has(report.lease)) this.#finish(session, report);
+      else if (report.kind === TaskReportKind.PIECE) this.#results.add(report);
+      else this.#finish(session, this.#results.complete(report));
+      // A piece may have exceeded limits.receivingBytesMax.
+      if (this.#isEnded) return;
     }
     if (done) this.#end("done", undefined);
     else this.#regulate();
   }
 
   #finish(session: ProgramSession, report: TaskReport): void {
+    if (this.#finals.has(report.lease)) return;
     const end = endOf(report, this.#ports.api.config.current.limits.messageBytesMax);
     session.finish(report.lease, end);
     this.#finals.set(report.lease, end.kind);
   }
 
   get isBehind(): boolean {
-    return this.#unread.bytes >= RESPONSE_BYTES;
+    const { taskBytes, answers } = this.#unread;
+    return this.#unsent.bytes + taskBytes + answers * ITEM_BYTES >= BEHIND_BYTES;
+  }
+
+  get unsent(): Iterable<string> {
+    return this.#unsent.leases;
+  }
+
+  withdraw(lease: string): boolean {
+    return this.#unsent.delete(lease);
   }
 
   task(task: OfferedTask): void {
-    const bytes = ITEM_BYTES + task.content.length + (task.progress?.content.length ?? 0);
-    this.#next(bytes).tasks.push(encodeTask(task));
-    if (this.#responseBytes >= RESPONSE_BYTES) this.#flush();
+    this.#unsent.add(task);
+    if (this.#hasWritableTasks) this.#next();
+  }
+
+  get #hasWritableTasks(): boolean {
+    return !this.#isEnded && this.#unsent.bytes > 0 && this.#unread.taskBytes < PIECE_BYTES;
   }
 
   answered(lease: string, answer: "renewed" | "stop" | "accepted" | "refused"): void {
-    this.#next(ITEM_BYTES)[answer].push(lease);
+    this.#next()[answer].push(lease);
     this.#unread.answers++;
     const final =
       answer === "accepted" || answer === "refused" ? this.#finals.get(lease) : undefined;
@@ -149,25 +171,27 @@ export class TaskStream implements ProgramEvents {
     this.#ports.api.metrics.queues.attemptEnded(this.#queue, answer === "refused" ? "late" : final);
   }
 
-  /** Returns the next response, to which the caller adds about `bytes`. */
-  #next(bytes: number): ServeTasksResponse {
-    this.#responseBytes += bytes;
-    this.#unread.bytes += bytes;
+  /** Returns the next response, which leaves soon. */
+  #next(): ServeTasksResponse {
     if (this.#response === undefined) setImmediate(() => this.#flush());
     return (this.#response ??= ServeTasksResponse.create());
   }
 
   #flush(): void {
-    const [response, bytes] = [this.#response, this.#responseBytes];
+    const response = this.#response;
     if (response === undefined || this.#stream.destroyed || this.#stream.writableEnded) return;
     this.#response = undefined;
-    this.#responseBytes = 0;
+    const unsentBytes = this.#unsent.bytes;
+    if (this.#hasWritableTasks) response.tasks = this.#unsent.take();
+    const taskBytes = unsentBytes - this.#unsent.bytes;
+    this.#unread.taskBytes += taskBytes;
     const { renewed, stop, accepted, refused } = response;
     this.#stream.write(response, () => {
       const wasBehind = this.isBehind;
-      this.#unread.bytes -= bytes;
+      this.#unread.taskBytes -= taskBytes;
       this.#unread.answers -= renewed.length + stop.length + accepted.length + refused.length;
       if (this.#isEnded) return;
+      if (this.#hasWritableTasks) this.#next();
       if (wasBehind) this.#session!.caughtUp();
       this.#regulate();
     });
@@ -183,7 +207,7 @@ export class TaskStream implements ProgramEvents {
   }
 
   #regulate(): void {
-    const isFull = this.#hasUnsaved || this.#unread.answers * ITEM_BYTES >= RESPONSE_BYTES;
+    const isFull = this.#hasUnsaved || this.#unread.answers * ITEM_BYTES >= BEHIND_BYTES;
     if (isFull) this.#stream.pause();
     else this.#stream.resume();
   }

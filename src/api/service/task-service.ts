@@ -134,7 +134,7 @@ export function encodeTask({ progress, timeoutMs, traceparent = "", ...task }: O
   // An ask without a timeout has the highest safe integer as its deadline.
   const isLimited = timeoutMs < Number.MAX_SAFE_INTEGER / 2;
   const limitMs = isLimited ? Math.max(1, Math.floor(timeoutMs)) : 0;
-  return { ...task, ...encodeProgress(progress), timeoutMs: limitMs, traceparent };
+  return { ...task, ...encodeProgress(progress), timeoutMs: limitMs, traceparent, isPiece: false };
 }
 
 function encodeProgress(

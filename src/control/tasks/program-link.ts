@@ -2,7 +2,7 @@
  * The node's side of one stream of a task program. task.proto has the protocol.
  *
  * Owns the program's slots.
- * 1. While the stream is read, only the program's heartbeats renew its leases, so a program that hangs as a whole loses them.
+ * 1. While the stream is read, only the program's requests renew its leases, so a program that hangs as a whole loses them.
  * 2. Renewals don't wait behind progress and results, which need a commit.
  * 3. A task that was claimed and can't be delivered is released, which costs it no attempt.
  */
@@ -39,7 +39,6 @@ const BROKEN_LEASE_MS = 5000;
 const FULL_QUEUE_MS = 200;
 /** Leases that a program may hold or have unanswered. */
 const LEASES_MAX = 50_000;
-const RELEASED: Change = { end: { kind: "released" } };
 
 /** The part of ./queue-dispatcher.ts that a link uses. */
 export interface LinkOwner {
@@ -102,6 +101,7 @@ export class ProgramLink implements ProgramSession, ReportListener {
     const isFirst = this.#heardMs === undefined;
     this.#heardMs = clock.monotonicMs();
     this.#isDraining ||= isDraining;
+    if (isDraining) this.#withdrawAll(false);
     for (const text of held) {
       if (this.#finished.has(text)) continue;
       const lease = this.#leaseOf(text);
@@ -113,6 +113,7 @@ export class ProgramLink implements ProgramSession, ReportListener {
       for (const partition of partitions.ids) this.#sendersTo(partition).renewals.complete();
     if (this.#heardMs - this.#updatedMs >= this.heartbeatMs / 2) {
       this.#renew(this.#finished);
+      this.#renew(this.#unsent());
       void this.#update();
     }
     this.#owner.dispatch();
@@ -124,7 +125,7 @@ export class ProgramLink implements ProgramSession, ReportListener {
     void this.#update();
   }
 
-  #renew(leases: ReadonlyMap<string, Lease>): void {
+  #renew(leases: Iterable<readonly [string, Lease]>): void {
     for (const [text, lease] of leases) this.#report(text, lease, { leftMs: this.#leftMs });
   }
 
@@ -135,6 +136,8 @@ export class ProgramLink implements ProgramSession, ReportListener {
 
   finish(text: string, end: AttemptEnd): void {
     const lease = this.#leaseOf(text);
+    // A program knows the lease from the first piece, and may report before the last.
+    this.#events.withdraw(text);
     this.#held.delete(text);
     this.#finished.set(text, lease);
     this.#report(text, lease, { end });
@@ -151,6 +154,7 @@ export class ProgramLink implements ProgramSession, ReportListener {
     if (this.#isClosed) return;
     this.#isClosed = this.#isDraining = true;
     this.#owner.remove(this);
+    this.#withdrawAll(how === "broken");
     if (how === "done") for (const [text, lease] of this.#held) this.#release(text, lease);
     if (how === "broken" && this.#offer.hasDefaultLease) {
       this.#leftMs = BROKEN_LEASE_MS;
@@ -252,9 +256,22 @@ export class ProgramLink implements ProgramSession, ReportListener {
     return { text, lease, deliver };
   }
 
-  #release(text: string, lease: Lease): void {
+  #release(text: string, lease: Lease, isCutOff = false): void {
     this.#held.delete(text);
-    this.#report(text, lease, RELEASED);
+    this.#report(text, lease, { end: { kind: "released", isCutOff } });
+  }
+
+  /** Releases the tasks that the program can't have begun. A broken stream has cut off only the first of them. */
+  #withdrawAll(isBroken: boolean): void {
+    for (const [i, [text, lease]] of this.#unsent().entries()) {
+      this.#events.withdraw(text);
+      this.#release(text, lease, isBroken && i === 0);
+    }
+  }
+
+  #unsent(): [string, Lease][] {
+    const { count } = this.#ports.partitions;
+    return Array.from(this.#events.unsent, (text) => [text, parseLease(text, count)]);
   }
 
   #waitForQueue(): void {
@@ -301,6 +318,9 @@ export class ProgramLink implements ProgramSession, ReportListener {
     if (end !== undefined) {
       if (this.#finished.delete(text))
         this.#events.answered(text, isValid ? "accepted" : "refused");
+    } else if (!isValid && this.#events.withdraw(text)) {
+      this.#held.delete(text);
+      this.#owner.dispatch();
     } else if (this.#held.has(text) && (!isValid || leftMs !== undefined))
       this.#events.answered(text, isValid ? "renewed" : "stop");
   }

@@ -87,6 +87,7 @@ class Attempt:
         self.newest_progress: TaskReport | None = None
         """Kept for the next stream, because a node may die before it has stored the progress."""
         self.final: TaskReport | None = None
+        self.result_bytes = 0
         timeout = offered.timeout_ms / 1000
         self._timeout_at = now + (max(timeout / 2, timeout - DELIVERY) or math.inf)
         # Reasons for the handler's abort and for the lease's end.

@@ -11,7 +11,9 @@ import secrets
 import socket
 
 from ._task_attempt import LAPSED, STOPPING, Attempt
+from ._task_pieces import Pieces
 from .v1.task_pb2 import (
+    TASK_REPORT_KIND_PIECE,
     TASK_REPORT_KIND_PROGRESS,
     TASK_REPORT_KIND_SUCCEEDED,
     ServeTasksRequest,
@@ -37,9 +39,14 @@ def offer_of(queue: str, slots: int, queue_slots: int | None, lease: float | Non
     namespace, name = queue.split("/")
     host = re.sub(r"[^\w.-]", "", socket.gethostname(), flags=re.ASCII)[:64]
     program = f"{host}-{os.getpid()}-{secrets.token_hex(4)}"
-    lease_ms = round((lease or 0) * 1000)
     return ServeTasksRequest(
-        namespace=namespace, queue=name, program=program, slots=slots, queue_slots=queue_slots, lease_ms=lease_ms
+        namespace=namespace,
+        queue=name,
+        program=program,
+        slots=slots,
+        queue_slots=queue_slots,
+        lease_ms=round((lease or 0) * 1000),
+        takes_pieces=True,
     )
 
 
@@ -52,6 +59,7 @@ class Leases:
         self._due: dict[str, Attempt] = {}
         # Leases whose final report is written on the present stream.
         self._written: set[str] = set()
+        self.pieces = Pieces()
         self.unstarted: list[str] = []
         """Leases of the tasks that arrived after an abort. They are held until `done`, which releases them."""
         self._heard = self._heartbeat_at = math.inf
@@ -76,7 +84,7 @@ class Leases:
 
     def opened(self, now: float) -> ServeTasksRequest:
         """Returns the first request of a new stream."""
-        self._heard, self._due = now, dict(self.attempts)
+        self._heard, self._due, self.pieces = now, dict(self.attempts), Pieces()
         self._written.clear()
         for attempt in self.attempts.values():
             if attempt.final is None or attempt.final.kind != TASK_REPORT_KIND_SUCCEEDED:
@@ -121,7 +129,7 @@ class Leases:
         if report.kind == TASK_REPORT_KIND_PROGRESS:
             attempt.progress = attempt.newest_progress = report
         else:
-            attempt.final = report
+            attempt.final, attempt.result_bytes = report, len(report.content)
         self._due[report.lease] = attempt
 
     def next_request(self, now: float) -> ServeTasksRequest | None:
@@ -131,24 +139,33 @@ class Leases:
         if now >= self._heartbeat_at:
             self._heartbeat_at = now + self.terms.heartbeat_ms / 1000 if self.terms else math.inf
             return self._heartbeat()
-        reports: list[TaskReport] = []
-        size = 0
-        while self.terms and self._due:
-            lease, attempt = next(iter(self._due.items()))
-            own = [report for report in (attempt.progress, attempt.final) if report is not None]
-            size += sum(report.ByteSize() for report in own)
-            if reports and (size > REQUEST_BYTES or len(reports) + len(own) > REPORTS_MAX):
-                break
-            if size > REQUEST_BYTES and len(own) > 1:
-                # A large result needs a request of its own.
-                attempt.progress = None
-                return ServeTasksRequest(reports=own[:1])
-            reports += own
-            del self._due[lease]
-            attempt.progress = None
-            if attempt.final is not None:
-                self._written.add(lease)
+        reports = self._next_reports(self.terms.piece_bytes) if self.terms else []
         return ServeTasksRequest(reports=reports) if reports else None
+
+    def _next_reports(self, piece_bytes: int) -> list[TaskReport]:
+        reports: list[TaskReport] = []
+        size, complete = 0, []
+        for lease, attempt in self._due.items():
+            progress, final = attempt.progress, attempt.final
+            most = progress.ByteSize() if progress else 0
+            if final is not None:
+                most += min(attempt.result_bytes, piece_bytes or attempt.result_bytes) + len(final.error)
+            if reports and (size + most > REQUEST_BYTES or len(reports) + 2 > REPORTS_MAX):
+                break
+            following = final and self.pieces.cut(final, attempt.result_bytes, piece_bytes)
+            own = [report for report in (progress, following) if report is not None]
+            reports += own
+            size += most if own else 0
+            attempt.progress = None
+            if following is not None and following.kind == TASK_REPORT_KIND_PIECE:
+                self._idle = math.inf
+            elif following is not None:
+                self._written.add(lease)
+            if final is None or lease in self._written:
+                complete.append(lease)
+        for lease in complete:
+            del self._due[lease]
+        return reports
 
     def check(self, now: float) -> bool:
         """Aborts the attempts whose lease has lapsed. Returns True if the present stream's node is silent."""

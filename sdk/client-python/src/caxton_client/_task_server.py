@@ -131,7 +131,9 @@ class QueueServer:
         leases, now = self._leases, time.monotonic()
         with self._lock:
             late = leases.received(response, now)
-            for offered in () if leases.is_done else response.tasks:
+            for item in () if leases.is_done else response.tasks:
+                if (offered := leases.pieces.join(item)) is None:
+                    continue
                 if leases.is_aborting:
                     leases.unstarted.append(offered.lease)
                     continue

@@ -21,7 +21,7 @@ import {
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
 
-/** All kinds but PROGRESS are final. */
+/** All kinds but PROGRESS and PIECE are final. */
 export const TaskReportKind = {
   UNSPECIFIED: "TASK_REPORT_KIND_UNSPECIFIED",
   /**
@@ -37,6 +37,8 @@ export const TaskReportKind = {
   REJECTED: "TASK_REPORT_KIND_REJECTED",
   /** INTERRUPTED - Like FAILED, but the attempt was cut off, so it may have taken effect. */
   INTERRUPTED: "TASK_REPORT_KIND_INTERRUPTED",
+  /** PIECE - The content is the next `piece_bytes` of a result. The SUCCEEDED report has the rest. */
+  PIECE: "TASK_REPORT_KIND_PIECE",
   UNRECOGNIZED: "UNRECOGNIZED",
 } as const;
 
@@ -49,6 +51,7 @@ export namespace TaskReportKind {
   export type FAILED = typeof TaskReportKind.FAILED;
   export type REJECTED = typeof TaskReportKind.REJECTED;
   export type INTERRUPTED = typeof TaskReportKind.INTERRUPTED;
+  export type PIECE = typeof TaskReportKind.PIECE;
   export type UNRECOGNIZED = typeof TaskReportKind.UNRECOGNIZED;
 }
 
@@ -72,6 +75,9 @@ export function taskReportKindFromJSON(object: any): TaskReportKind {
     case 5:
     case "TASK_REPORT_KIND_INTERRUPTED":
       return TaskReportKind.INTERRUPTED;
+    case 6:
+    case "TASK_REPORT_KIND_PIECE":
+      return TaskReportKind.PIECE;
     case -1:
     case "UNRECOGNIZED":
     default:
@@ -93,13 +99,15 @@ export function taskReportKindToNumber(object: TaskReportKind): number {
       return 4;
     case TaskReportKind.INTERRUPTED:
       return 5;
+    case TaskReportKind.PIECE:
+      return 6;
     case TaskReportKind.UNRECOGNIZED:
     default:
       return -1;
   }
 }
 
-/** The node reads fields 1 to 7 only in the first request of a stream. */
+/** The node reads fields 1 to 7 and 12 only in the first request of a stream. */
 export interface ServeTasksRequest {
   namespace: string;
   queue: string;
@@ -123,6 +131,8 @@ export interface ServeTasksRequest {
   draining: boolean;
   /** Ends the stream. The node puts the tasks without a final report back into the queue, and does not count their attempts. */
   done: boolean;
+  /** Says that the program joins the pieces of an input. Otherwise each input must arrive within half of a lease. */
+  takesPieces: boolean;
 }
 
 export interface TaskReport {
@@ -152,6 +162,8 @@ export interface TaskTerms {
   leaseMs: number;
   heartbeatMs: number;
   resultBytesMax: number;
+  /** Size of a piece of a content. 0 if the node takes no pieces. */
+  pieceBytes: number;
 }
 
 /** One attempt at a task. */
@@ -172,6 +184,11 @@ export interface Task {
   timeoutMs: number;
   /** W3C trace context; empty if the task is not traced. */
   traceparent: string;
+  /**
+   * If set, this is no task yet, and has only the lease and the next bytes of the content. The next item continues it. If
+   * that item has another lease, the node has taken the task back, and the program drops its pieces.
+   */
+  isPiece: boolean;
 }
 
 export interface Queue {
@@ -239,6 +256,7 @@ function createBaseServeTasksRequest(): ServeTasksRequest {
     reports: [],
     draining: false,
     done: false,
+    takesPieces: false,
   };
 }
 
@@ -276,6 +294,9 @@ export const ServeTasksRequest: MessageFns<ServeTasksRequest> = {
     }
     if (message.done !== false) {
       writer.uint32(88).bool(message.done);
+    }
+    if (message.takesPieces !== false) {
+      writer.uint32(96).bool(message.takesPieces);
     }
     return writer;
   },
@@ -381,6 +402,14 @@ export const ServeTasksRequest: MessageFns<ServeTasksRequest> = {
             message.done = reader.bool();
             continue;
           }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.takesPieces = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -409,6 +438,7 @@ export const ServeTasksRequest: MessageFns<ServeTasksRequest> = {
     message.reports = object.reports?.map((e) => TaskReport.fromPartial(e)) || [];
     message.draining = object.draining ?? false;
     message.done = object.done ?? false;
+    message.takesPieces = object.takesPieces ?? false;
     return message;
   },
 };
@@ -634,7 +664,7 @@ export const ServeTasksResponse: MessageFns<ServeTasksResponse> = {
 };
 
 function createBaseTaskTerms(): TaskTerms {
-  return { leaseMs: 0, heartbeatMs: 0, resultBytesMax: 0 };
+  return { leaseMs: 0, heartbeatMs: 0, resultBytesMax: 0, pieceBytes: 0 };
 }
 
 export const TaskTerms: MessageFns<TaskTerms> = {
@@ -647,6 +677,9 @@ export const TaskTerms: MessageFns<TaskTerms> = {
     }
     if (message.resultBytesMax !== 0) {
       writer.uint32(24).uint32(message.resultBytesMax);
+    }
+    if (message.pieceBytes !== 0) {
+      writer.uint32(32).uint32(message.pieceBytes);
     }
     return writer;
   },
@@ -688,6 +721,14 @@ export const TaskTerms: MessageFns<TaskTerms> = {
             message.resultBytesMax = reader.uint32();
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.pieceBytes = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -708,6 +749,7 @@ export const TaskTerms: MessageFns<TaskTerms> = {
     message.leaseMs = object.leaseMs ?? 0;
     message.heartbeatMs = object.heartbeatMs ?? 0;
     message.resultBytesMax = object.resultBytesMax ?? 0;
+    message.pieceBytes = object.pieceBytes ?? 0;
     return message;
   },
 };
@@ -724,6 +766,7 @@ function createBaseTask(): Task {
     progress: new Uint8Array(0),
     timeoutMs: 0,
     traceparent: "",
+    isPiece: false,
   };
 }
 
@@ -758,6 +801,9 @@ export const Task: MessageFns<Task> = {
     }
     if (message.traceparent !== "") {
       writer.uint32(82).string(message.traceparent);
+    }
+    if (message.isPiece !== false) {
+      writer.uint32(88).bool(message.isPiece);
     }
     return writer;
   },
@@ -855,6 +901,14 @@ export const Task: MessageFns<Task> = {
             message.traceparent = reader.string();
             continue;
           }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.isPiece = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -882,6 +936,7 @@ export const Task: MessageFns<Task> = {
     message.progress = object.progress ?? new Uint8Array(0);
     message.timeoutMs = object.timeoutMs ?? 0;
     message.traceparent = object.traceparent ?? "";
+    message.isPiece = object.isPiece ?? false;
     return message;
   },
 };
@@ -1445,6 +1500,8 @@ export const TaskServiceService = {
    * - answers each lease in `held` with `renewed` or `stop`, and each final report with `accepted` or `refused`. An answer
    *   can take long while a partition moves. It also sends `stop` unasked, and renews the leases itself while it does not
    *   read the stream.
+   * - sends a content above `piece_bytes` in pieces if the program `takes_pieces`, so that answers pass between them. Until
+   *   a task is written whole, each request renews its lease, and the node may take it back without notice.
    * - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
    * - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
    *   its rights. It takes no compression.
@@ -1466,6 +1523,9 @@ export const TaskServiceService = {
    *    further task. If no node answers in time, it ends the stream without `done`.
    * 6. keeps the newest progress of each attempt, because a node may die before it has stored it. It writes that progress
    *    again on each new stream, once, and before the attempt's unanswered final report. A SUCCEEDED report needs none.
+   * 7. writes a result above `piece_bytes` in pieces, from its start on each new stream, and one result after the other.
+   *    It writes a piece only when the connection has taken the previous one, so that heartbeats and small reports pass
+   *    between them. For a stop, each piece counts as an answer.
    */
   serveTasks: {
     path: "/caxton.v1.TaskService/ServeTasks" as const,
@@ -1511,6 +1571,8 @@ export interface TaskServiceServer extends UntypedServiceImplementation {
    * - answers each lease in `held` with `renewed` or `stop`, and each final report with `accepted` or `refused`. An answer
    *   can take long while a partition moves. It also sends `stop` unasked, and renews the leases itself while it does not
    *   read the stream.
+   * - sends a content above `piece_bytes` in pieces if the program `takes_pieces`, so that answers pass between them. Until
+   *   a task is written whole, each request renews its lease, and the node may take it back without notice.
    * - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
    * - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
    *   its rights. It takes no compression.
@@ -1532,6 +1594,9 @@ export interface TaskServiceServer extends UntypedServiceImplementation {
    *    further task. If no node answers in time, it ends the stream without `done`.
    * 6. keeps the newest progress of each attempt, because a node may die before it has stored it. It writes that progress
    *    again on each new stream, once, and before the attempt's unanswered final report. A SUCCEEDED report needs none.
+   * 7. writes a result above `piece_bytes` in pieces, from its start on each new stream, and one result after the other.
+   *    It writes a piece only when the connection has taken the previous one, so that heartbeats and small reports pass
+   *    between them. For a stop, each piece counts as an answer.
    */
   serveTasks: handleBidiStreamingCall<ServeTasksRequest, ServeTasksResponse>;
   /** Lists the queues that have tasks or programs. */
@@ -1553,6 +1618,8 @@ export interface TaskServiceClient extends Client {
    * - answers each lease in `held` with `renewed` or `stop`, and each final report with `accepted` or `refused`. An answer
    *   can take long while a partition moves. It also sends `stop` unasked, and renews the leases itself while it does not
    *   read the stream.
+   * - sends a content above `piece_bytes` in pieces if the program `takes_pieces`, so that answers pass between them. Until
+   *   a task is written whole, each request renews its lease, and the node may take it back without notice.
    * - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
    * - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
    *   its rights. It takes no compression.
@@ -1574,6 +1641,9 @@ export interface TaskServiceClient extends Client {
    *    further task. If no node answers in time, it ends the stream without `done`.
    * 6. keeps the newest progress of each attempt, because a node may die before it has stored it. It writes that progress
    *    again on each new stream, once, and before the attempt's unanswered final report. A SUCCEEDED report needs none.
+   * 7. writes a result above `piece_bytes` in pieces, from its start on each new stream, and one result after the other.
+   *    It writes a piece only when the connection has taken the previous one, so that heartbeats and small reports pass
+   *    between them. For a stop, each piece counts as an answer.
    */
   serveTasks(): ClientDuplexStream<ServeTasksRequest, ServeTasksResponse>;
   serveTasks(options: Partial<CallOptions>): ClientDuplexStream<ServeTasksRequest, ServeTasksResponse>;

@@ -24,37 +24,37 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1b\x63\x61xton_client/v1/task.proto\x12\tcaxton.v1\"\xe2\x01\n\x11ServeTasksRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12\x0f\n\x07program\x18\x03 \x01(\t\x12\x0e\n\x06stream\x18\x04 \x01(\r\x12\r\n\x05slots\x18\x05 \x01(\r\x12\x13\n\x0bqueue_slots\x18\x06 \x01(\r\x12\x10\n\x08lease_ms\x18\x07 \x01(\r\x12\x0c\n\x04held\x18\x08 \x03(\t\x12&\n\x07reports\x18\t \x03(\x0b\x32\x15.caxton.v1.TaskReport\x12\x10\n\x08\x64raining\x18\n \x01(\x08\x12\x0c\n\x04\x64one\x18\x0b \x01(\x08\"z\n\nTaskReport\x12\r\n\x05lease\x18\x01 \x01(\t\x12\'\n\x04kind\x18\x02 \x01(\x0e\x32\x19.caxton.v1.TaskReportKind\x12\x14\n\x0c\x63ontent_type\x18\x03 \x01(\t\x12\x0f\n\x07\x63ontent\x18\x04 \x01(\x0c\x12\r\n\x05\x65rror\x18\x05 \x01(\t\"\x9b\x01\n\x12ServeTasksResponse\x12#\n\x05terms\x18\x01 \x01(\x0b\x32\x14.caxton.v1.TaskTerms\x12\x1e\n\x05tasks\x18\x02 \x03(\x0b\x32\x0f.caxton.v1.Task\x12\x0f\n\x07renewed\x18\x03 \x03(\t\x12\x0c\n\x04stop\x18\x04 \x03(\t\x12\x10\n\x08\x61\x63\x63\x65pted\x18\x05 \x03(\t\x12\x0f\n\x07refused\x18\x06 \x03(\t\"M\n\tTaskTerms\x12\x10\n\x08lease_ms\x18\x01 \x01(\r\x12\x14\n\x0cheartbeat_ms\x18\x02 \x01(\r\x12\x18\n\x10result_bytes_max\x18\x03 \x01(\r\"\xd0\x01\n\x04Task\x12\r\n\x05lease\x18\x01 \x01(\t\x12\x17\n\x0fidempotency_key\x18\x02 \x01(\t\x12\x0f\n\x07\x61ttempt\x18\x03 \x01(\r\x12\x0e\n\x06sender\x18\x04 \x01(\t\x12\x14\n\x0c\x63ontent_type\x18\x05 \x01(\t\x12\x0f\n\x07\x63ontent\x18\x06 \x01(\x0c\x12\x1d\n\x15progress_content_type\x18\x07 \x01(\t\x12\x10\n\x08progress\x18\x08 \x01(\x0c\x12\x12\n\ntimeout_ms\x18\t \x01(\x03\x12\x13\n\x0btraceparent\x18\n \x01(\t\"\x9b\x01\n\x05Queue\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x0f\n\x07waiting\x18\x03 \x01(\x03\x12\x0f\n\x07running\x18\x04 \x01(\x03\x12\x19\n\x11oldest_waiting_ms\x18\x05 \x01(\x03\x12\x10\n\x08programs\x18\x06 \x01(\r\x12\r\n\x05slots\x18\x07 \x01(\r\x12\x13\n\x0bqueue_slots\x18\x08 \x01(\r\"&\n\x11ListQueuesRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\"6\n\x12ListQueuesResponse\x12 \n\x06queues\x18\x01 \x03(\x0b\x32\x10.caxton.v1.Queue\"\xc0\x01\n\x08OpenTask\x12\x17\n\x0fidempotency_key\x18\x01 \x01(\t\x12\x0e\n\x06sender\x18\x02 \x01(\t\x12\x0e\n\x06\x61ge_ms\x18\x03 \x01(\x03\x12\x10\n\x08\x61ttempts\x18\x04 \x01(\r\x12\x0f\n\x07program\x18\x05 \x01(\t\x12\x13\n\x0bretry_in_ms\x18\x06 \x01(\x03\x12\x12\n\nlast_error\x18\x07 \x01(\t\x12\x1d\n\x15progress_content_type\x18\x08 \x01(\t\x12\x10\n\x08progress\x18\t \x01(\x0c\"G\n\x10ListTasksRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12\x11\n\ttasks_max\x18\x03 \x01(\r\"7\n\x11ListTasksResponse\x12\"\n\x05tasks\x18\x01 \x03(\x0b\x32\x13.caxton.v1.OpenTask*\xcf\x01\n\x0eTaskReportKind\x12 \n\x1cTASK_REPORT_KIND_UNSPECIFIED\x10\x00\x12\x1d\n\x19TASK_REPORT_KIND_PROGRESS\x10\x01\x12\x1e\n\x1aTASK_REPORT_KIND_SUCCEEDED\x10\x02\x12\x1b\n\x17TASK_REPORT_KIND_FAILED\x10\x03\x12\x1d\n\x19TASK_REPORT_KIND_REJECTED\x10\x04\x12 \n\x1cTASK_REPORT_KIND_INTERRUPTED\x10\x05\x32\xf3\x01\n\x0bTaskService\x12M\n\nServeTasks\x12\x1c.caxton.v1.ServeTasksRequest\x1a\x1d.caxton.v1.ServeTasksResponse(\x01\x30\x01\x12K\n\nListQueues\x12\x1c.caxton.v1.ListQueuesRequest\x1a\x1d.caxton.v1.ListQueuesResponse\"\x00\x12H\n\tListTasks\x12\x1b.caxton.v1.ListTasksRequest\x1a\x1c.caxton.v1.ListTasksResponse\"\x00\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1b\x63\x61xton_client/v1/task.proto\x12\tcaxton.v1\"\xf8\x01\n\x11ServeTasksRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12\x0f\n\x07program\x18\x03 \x01(\t\x12\x0e\n\x06stream\x18\x04 \x01(\r\x12\r\n\x05slots\x18\x05 \x01(\r\x12\x13\n\x0bqueue_slots\x18\x06 \x01(\r\x12\x10\n\x08lease_ms\x18\x07 \x01(\r\x12\x0c\n\x04held\x18\x08 \x03(\t\x12&\n\x07reports\x18\t \x03(\x0b\x32\x15.caxton.v1.TaskReport\x12\x10\n\x08\x64raining\x18\n \x01(\x08\x12\x0c\n\x04\x64one\x18\x0b \x01(\x08\x12\x14\n\x0ctakes_pieces\x18\x0c \x01(\x08\"z\n\nTaskReport\x12\r\n\x05lease\x18\x01 \x01(\t\x12\'\n\x04kind\x18\x02 \x01(\x0e\x32\x19.caxton.v1.TaskReportKind\x12\x14\n\x0c\x63ontent_type\x18\x03 \x01(\t\x12\x0f\n\x07\x63ontent\x18\x04 \x01(\x0c\x12\r\n\x05\x65rror\x18\x05 \x01(\t\"\x9b\x01\n\x12ServeTasksResponse\x12#\n\x05terms\x18\x01 \x01(\x0b\x32\x14.caxton.v1.TaskTerms\x12\x1e\n\x05tasks\x18\x02 \x03(\x0b\x32\x0f.caxton.v1.Task\x12\x0f\n\x07renewed\x18\x03 \x03(\t\x12\x0c\n\x04stop\x18\x04 \x03(\t\x12\x10\n\x08\x61\x63\x63\x65pted\x18\x05 \x03(\t\x12\x0f\n\x07refused\x18\x06 \x03(\t\"b\n\tTaskTerms\x12\x10\n\x08lease_ms\x18\x01 \x01(\r\x12\x14\n\x0cheartbeat_ms\x18\x02 \x01(\r\x12\x18\n\x10result_bytes_max\x18\x03 \x01(\r\x12\x13\n\x0bpiece_bytes\x18\x04 \x01(\r\"\xe2\x01\n\x04Task\x12\r\n\x05lease\x18\x01 \x01(\t\x12\x17\n\x0fidempotency_key\x18\x02 \x01(\t\x12\x0f\n\x07\x61ttempt\x18\x03 \x01(\r\x12\x0e\n\x06sender\x18\x04 \x01(\t\x12\x14\n\x0c\x63ontent_type\x18\x05 \x01(\t\x12\x0f\n\x07\x63ontent\x18\x06 \x01(\x0c\x12\x1d\n\x15progress_content_type\x18\x07 \x01(\t\x12\x10\n\x08progress\x18\x08 \x01(\x0c\x12\x12\n\ntimeout_ms\x18\t \x01(\x03\x12\x13\n\x0btraceparent\x18\n \x01(\t\x12\x10\n\x08is_piece\x18\x0b \x01(\x08\"\x9b\x01\n\x05Queue\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x0f\n\x07waiting\x18\x03 \x01(\x03\x12\x0f\n\x07running\x18\x04 \x01(\x03\x12\x19\n\x11oldest_waiting_ms\x18\x05 \x01(\x03\x12\x10\n\x08programs\x18\x06 \x01(\r\x12\r\n\x05slots\x18\x07 \x01(\r\x12\x13\n\x0bqueue_slots\x18\x08 \x01(\r\"&\n\x11ListQueuesRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\"6\n\x12ListQueuesResponse\x12 \n\x06queues\x18\x01 \x03(\x0b\x32\x10.caxton.v1.Queue\"\xc0\x01\n\x08OpenTask\x12\x17\n\x0fidempotency_key\x18\x01 \x01(\t\x12\x0e\n\x06sender\x18\x02 \x01(\t\x12\x0e\n\x06\x61ge_ms\x18\x03 \x01(\x03\x12\x10\n\x08\x61ttempts\x18\x04 \x01(\r\x12\x0f\n\x07program\x18\x05 \x01(\t\x12\x13\n\x0bretry_in_ms\x18\x06 \x01(\x03\x12\x12\n\nlast_error\x18\x07 \x01(\t\x12\x1d\n\x15progress_content_type\x18\x08 \x01(\t\x12\x10\n\x08progress\x18\t \x01(\x0c\"G\n\x10ListTasksRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12\x11\n\ttasks_max\x18\x03 \x01(\r\"7\n\x11ListTasksResponse\x12\"\n\x05tasks\x18\x01 \x03(\x0b\x32\x13.caxton.v1.OpenTask*\xeb\x01\n\x0eTaskReportKind\x12 \n\x1cTASK_REPORT_KIND_UNSPECIFIED\x10\x00\x12\x1d\n\x19TASK_REPORT_KIND_PROGRESS\x10\x01\x12\x1e\n\x1aTASK_REPORT_KIND_SUCCEEDED\x10\x02\x12\x1b\n\x17TASK_REPORT_KIND_FAILED\x10\x03\x12\x1d\n\x19TASK_REPORT_KIND_REJECTED\x10\x04\x12 \n\x1cTASK_REPORT_KIND_INTERRUPTED\x10\x05\x12\x1a\n\x16TASK_REPORT_KIND_PIECE\x10\x06\x32\xf3\x01\n\x0bTaskService\x12M\n\nServeTasks\x12\x1c.caxton.v1.ServeTasksRequest\x1a\x1d.caxton.v1.ServeTasksResponse(\x01\x30\x01\x12K\n\nListQueues\x12\x1c.caxton.v1.ListQueuesRequest\x1a\x1d.caxton.v1.ListQueuesResponse\"\x00\x12H\n\tListTasks\x12\x1b.caxton.v1.ListTasksRequest\x1a\x1c.caxton.v1.ListTasksResponse\"\x00\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'caxton_client.v1.task_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
-  _globals['_TASKREPORTKIND']._serialized_start=1423
-  _globals['_TASKREPORTKIND']._serialized_end=1630
+  _globals['_TASKREPORTKIND']._serialized_start=1484
+  _globals['_TASKREPORTKIND']._serialized_end=1719
   _globals['_SERVETASKSREQUEST']._serialized_start=43
-  _globals['_SERVETASKSREQUEST']._serialized_end=269
-  _globals['_TASKREPORT']._serialized_start=271
-  _globals['_TASKREPORT']._serialized_end=393
-  _globals['_SERVETASKSRESPONSE']._serialized_start=396
-  _globals['_SERVETASKSRESPONSE']._serialized_end=551
-  _globals['_TASKTERMS']._serialized_start=553
-  _globals['_TASKTERMS']._serialized_end=630
-  _globals['_TASK']._serialized_start=633
-  _globals['_TASK']._serialized_end=841
-  _globals['_QUEUE']._serialized_start=844
-  _globals['_QUEUE']._serialized_end=999
-  _globals['_LISTQUEUESREQUEST']._serialized_start=1001
-  _globals['_LISTQUEUESREQUEST']._serialized_end=1039
-  _globals['_LISTQUEUESRESPONSE']._serialized_start=1041
-  _globals['_LISTQUEUESRESPONSE']._serialized_end=1095
-  _globals['_OPENTASK']._serialized_start=1098
-  _globals['_OPENTASK']._serialized_end=1290
-  _globals['_LISTTASKSREQUEST']._serialized_start=1292
-  _globals['_LISTTASKSREQUEST']._serialized_end=1363
-  _globals['_LISTTASKSRESPONSE']._serialized_start=1365
-  _globals['_LISTTASKSRESPONSE']._serialized_end=1420
-  _globals['_TASKSERVICE']._serialized_start=1633
-  _globals['_TASKSERVICE']._serialized_end=1876
+  _globals['_SERVETASKSREQUEST']._serialized_end=291
+  _globals['_TASKREPORT']._serialized_start=293
+  _globals['_TASKREPORT']._serialized_end=415
+  _globals['_SERVETASKSRESPONSE']._serialized_start=418
+  _globals['_SERVETASKSRESPONSE']._serialized_end=573
+  _globals['_TASKTERMS']._serialized_start=575
+  _globals['_TASKTERMS']._serialized_end=673
+  _globals['_TASK']._serialized_start=676
+  _globals['_TASK']._serialized_end=902
+  _globals['_QUEUE']._serialized_start=905
+  _globals['_QUEUE']._serialized_end=1060
+  _globals['_LISTQUEUESREQUEST']._serialized_start=1062
+  _globals['_LISTQUEUESREQUEST']._serialized_end=1100
+  _globals['_LISTQUEUESRESPONSE']._serialized_start=1102
+  _globals['_LISTQUEUESRESPONSE']._serialized_end=1156
+  _globals['_OPENTASK']._serialized_start=1159
+  _globals['_OPENTASK']._serialized_end=1351
+  _globals['_LISTTASKSREQUEST']._serialized_start=1353
+  _globals['_LISTTASKSREQUEST']._serialized_end=1424
+  _globals['_LISTTASKSRESPONSE']._serialized_start=1426
+  _globals['_LISTTASKSRESPONSE']._serialized_end=1481
+  _globals['_TASKSERVICE']._serialized_start=1722
+  _globals['_TASKSERVICE']._serialized_end=1965
 # @@protoc_insertion_point(module_scope)

@@ -15,15 +15,17 @@ class TaskReportKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     TASK_REPORT_KIND_FAILED: _ClassVar[TaskReportKind]
     TASK_REPORT_KIND_REJECTED: _ClassVar[TaskReportKind]
     TASK_REPORT_KIND_INTERRUPTED: _ClassVar[TaskReportKind]
+    TASK_REPORT_KIND_PIECE: _ClassVar[TaskReportKind]
 TASK_REPORT_KIND_UNSPECIFIED: TaskReportKind
 TASK_REPORT_KIND_PROGRESS: TaskReportKind
 TASK_REPORT_KIND_SUCCEEDED: TaskReportKind
 TASK_REPORT_KIND_FAILED: TaskReportKind
 TASK_REPORT_KIND_REJECTED: TaskReportKind
 TASK_REPORT_KIND_INTERRUPTED: TaskReportKind
+TASK_REPORT_KIND_PIECE: TaskReportKind
 
 class ServeTasksRequest(_message.Message):
-    __slots__ = ("namespace", "queue", "program", "stream", "slots", "queue_slots", "lease_ms", "held", "reports", "draining", "done")
+    __slots__ = ("namespace", "queue", "program", "stream", "slots", "queue_slots", "lease_ms", "held", "reports", "draining", "done", "takes_pieces")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     PROGRAM_FIELD_NUMBER: _ClassVar[int]
@@ -35,6 +37,7 @@ class ServeTasksRequest(_message.Message):
     REPORTS_FIELD_NUMBER: _ClassVar[int]
     DRAINING_FIELD_NUMBER: _ClassVar[int]
     DONE_FIELD_NUMBER: _ClassVar[int]
+    TAKES_PIECES_FIELD_NUMBER: _ClassVar[int]
     namespace: str
     queue: str
     program: str
@@ -46,7 +49,8 @@ class ServeTasksRequest(_message.Message):
     reports: _containers.RepeatedCompositeFieldContainer[TaskReport]
     draining: bool
     done: bool
-    def __init__(self, namespace: _Optional[str] = ..., queue: _Optional[str] = ..., program: _Optional[str] = ..., stream: _Optional[int] = ..., slots: _Optional[int] = ..., queue_slots: _Optional[int] = ..., lease_ms: _Optional[int] = ..., held: _Optional[_Iterable[str]] = ..., reports: _Optional[_Iterable[_Union[TaskReport, _Mapping]]] = ..., draining: _Optional[bool] = ..., done: _Optional[bool] = ...) -> None: ...
+    takes_pieces: bool
+    def __init__(self, namespace: _Optional[str] = ..., queue: _Optional[str] = ..., program: _Optional[str] = ..., stream: _Optional[int] = ..., slots: _Optional[int] = ..., queue_slots: _Optional[int] = ..., lease_ms: _Optional[int] = ..., held: _Optional[_Iterable[str]] = ..., reports: _Optional[_Iterable[_Union[TaskReport, _Mapping]]] = ..., draining: _Optional[bool] = ..., done: _Optional[bool] = ..., takes_pieces: _Optional[bool] = ...) -> None: ...
 
 class TaskReport(_message.Message):
     __slots__ = ("lease", "kind", "content_type", "content", "error")
@@ -79,17 +83,19 @@ class ServeTasksResponse(_message.Message):
     def __init__(self, terms: _Optional[_Union[TaskTerms, _Mapping]] = ..., tasks: _Optional[_Iterable[_Union[Task, _Mapping]]] = ..., renewed: _Optional[_Iterable[str]] = ..., stop: _Optional[_Iterable[str]] = ..., accepted: _Optional[_Iterable[str]] = ..., refused: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class TaskTerms(_message.Message):
-    __slots__ = ("lease_ms", "heartbeat_ms", "result_bytes_max")
+    __slots__ = ("lease_ms", "heartbeat_ms", "result_bytes_max", "piece_bytes")
     LEASE_MS_FIELD_NUMBER: _ClassVar[int]
     HEARTBEAT_MS_FIELD_NUMBER: _ClassVar[int]
     RESULT_BYTES_MAX_FIELD_NUMBER: _ClassVar[int]
+    PIECE_BYTES_FIELD_NUMBER: _ClassVar[int]
     lease_ms: int
     heartbeat_ms: int
     result_bytes_max: int
-    def __init__(self, lease_ms: _Optional[int] = ..., heartbeat_ms: _Optional[int] = ..., result_bytes_max: _Optional[int] = ...) -> None: ...
+    piece_bytes: int
+    def __init__(self, lease_ms: _Optional[int] = ..., heartbeat_ms: _Optional[int] = ..., result_bytes_max: _Optional[int] = ..., piece_bytes: _Optional[int] = ...) -> None: ...
 
 class Task(_message.Message):
-    __slots__ = ("lease", "idempotency_key", "attempt", "sender", "content_type", "content", "progress_content_type", "progress", "timeout_ms", "traceparent")
+    __slots__ = ("lease", "idempotency_key", "attempt", "sender", "content_type", "content", "progress_content_type", "progress", "timeout_ms", "traceparent", "is_piece")
     LEASE_FIELD_NUMBER: _ClassVar[int]
     IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
     ATTEMPT_FIELD_NUMBER: _ClassVar[int]
@@ -100,6 +106,7 @@ class Task(_message.Message):
     PROGRESS_FIELD_NUMBER: _ClassVar[int]
     TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
     TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
+    IS_PIECE_FIELD_NUMBER: _ClassVar[int]
     lease: str
     idempotency_key: str
     attempt: int
@@ -110,7 +117,8 @@ class Task(_message.Message):
     progress: bytes
     timeout_ms: int
     traceparent: str
-    def __init__(self, lease: _Optional[str] = ..., idempotency_key: _Optional[str] = ..., attempt: _Optional[int] = ..., sender: _Optional[str] = ..., content_type: _Optional[str] = ..., content: _Optional[bytes] = ..., progress_content_type: _Optional[str] = ..., progress: _Optional[bytes] = ..., timeout_ms: _Optional[int] = ..., traceparent: _Optional[str] = ...) -> None: ...
+    is_piece: bool
+    def __init__(self, lease: _Optional[str] = ..., idempotency_key: _Optional[str] = ..., attempt: _Optional[int] = ..., sender: _Optional[str] = ..., content_type: _Optional[str] = ..., content: _Optional[bytes] = ..., progress_content_type: _Optional[str] = ..., progress: _Optional[bytes] = ..., timeout_ms: _Optional[int] = ..., traceparent: _Optional[str] = ..., is_piece: _Optional[bool] = ...) -> None: ...
 
 class Queue(_message.Message):
     __slots__ = ("namespace", "name", "waiting", "running", "oldest_waiting_ms", "programs", "slots", "queue_slots")

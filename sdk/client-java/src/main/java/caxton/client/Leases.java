@@ -160,28 +160,35 @@ final class Leases {
   }
 
   /** Returns a request that the caller must write on the present stream. */
-  ServeTasksRequest takeReports() {
+  ServeTasksRequest takeReports(Pieces pieces, int pieceBytes) {
     ServeTasksRequest.Builder request = ServeTasksRequest.newBuilder();
     int bytes = 0;
-    for (Iterator<Attempt> each = due.iterator(); each.hasNext(); each.remove()) {
+    for (Iterator<Attempt> each = due.iterator(); each.hasNext(); ) {
       Attempt attempt = each.next();
-      for (TaskReport report : new TaskReport[] {attempt.progress, attempt.end}) {
-        if (report == null) {
-          continue;
-        }
-        bytes += report.getSerializedSize();
-        int count = request.getReportsCount();
-        if (count == REPORTS_MAX || count > 0 && bytes > REQUEST_BYTES) {
-          return request.build();
-        }
-        request.addReports(report);
-        attempt.progress = null;
+      int endBytes = bytesOf(attempt.end);
+      int most = bytesOf(attempt.progress) + (pieceBytes == 0 ? endBytes : Math.min(endBytes, pieceBytes));
+      int count = request.getReportsCount();
+      if (count > 0 && (bytes + most > REQUEST_BYTES || count + 2 > REPORTS_MAX)) {
+        break;
       }
-      if (attempt.end != null) {
-        attempt.isWritten = true;
+      TaskReport next = attempt.end == null ? null : pieces.cut(attempt.end, pieceBytes);
+      Stream.of(attempt.progress, next).filter(Objects::nonNull).forEach(request::addReports);
+      bytes += bytesOf(attempt.progress) + bytesOf(next);
+      attempt.progress = null;
+      attempt.isWritten = next != null && !isPiece(next);
+      if (attempt.end == null || attempt.isWritten) {
+        each.remove();
       }
     }
     return request.build();
+  }
+
+  static boolean isPiece(TaskReport report) {
+    return report.getKind() == TaskReportKind.TASK_REPORT_KIND_PIECE;
+  }
+
+  private static int bytesOf(TaskReport report) {
+    return report == null ? 0 : report.getSerializedSize();
   }
 
   void abortLapsed(Duration lease) {

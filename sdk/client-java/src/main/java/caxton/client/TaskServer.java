@@ -87,6 +87,7 @@ public final class TaskServer implements AutoCloseable {
             .setSlots(options.slots())
             .setQueueSlots(options.queueSlots())
             .setLeaseMs((int) options.lease().toMillis())
+            .setTakesPieces(true)
             .build();
     connection.track(closed, () -> finish(null));
     Futures.THREADS.execute(this::open);
@@ -258,6 +259,8 @@ public final class TaskServer implements AutoCloseable {
     private final Node node;
     private final ClientCall<ServeTasksRequest, ServeTasksResponse> attempt;
 
+    private final Pieces pieces = new Pieces();
+
     /** Null until the node has admitted the stream. */
     private TaskTerms terms;
 
@@ -298,7 +301,11 @@ public final class TaskServer implements AutoCloseable {
     /** Writes the due reports, as far as the connection takes them. */
     void write() {
       while (!isHalfClosed && terms != null && leases.hasReports() && attempt.isReady()) {
-        attempt.sendMessage(leases.takeReports());
+        ServeTasksRequest request = leases.takeReports(pieces, terms.getPieceBytes());
+        if (request.getReportsList().stream().anyMatch(Leases::isPiece)) {
+          busyNs = System.nanoTime();
+        }
+        attempt.sendMessage(request);
       }
       // After done, the node would repeat the tasks of a closed client, as if they had not begun.
       if (!isHalfClosed && isDraining && leases.isEmpty()) {
@@ -360,8 +367,11 @@ public final class TaskServer implements AutoCloseable {
           LOG.log(Level.WARNING, queue + ": " + late + why);
         }
         if (!isDone()) {
-          for (caxton.v1.Task offered : response.getTasksList()) {
-            TaskServer.this.start(offered, terms.getResultBytesMax());
+          for (caxton.v1.Task item : response.getTasksList()) {
+            caxton.v1.Task offered = pieces.join(item);
+            if (offered != null) {
+              TaskServer.this.start(offered, terms.getResultBytesMax());
+            }
           }
         }
         write();
