@@ -76,7 +76,7 @@ export const TASKS: Behaviours = {
     expect(program.attempts()).toMatchObject([facts, facts]);
     // Ends with a whole piece.
     const bytes = MIB;
-    expect(await agent.runAll({ queue, bytes, inputs: [0, 1, 2] }, `${queue}-large`)).toMatchObject(
+    expect(await agent.runAll({ queue, bytes, inputs: [1, 2, 3] }, `${queue}-large`)).toMatchObject(
       range(3).map(() => ({ result: bytes, isEcho: true })),
     );
   },
@@ -89,7 +89,10 @@ export const TASKS: Behaviours = {
       await program.attempted(1);
       const bytes = 7 * MIB + 1;
       proxy!.disturb({ bytesPerSecond: bytes / (SLOW_LEASE_MS / 1000 + 1) });
-      const outcome = await agent.run({ queue, bytes, attemptsMax: 1 }, `${queue}-large`);
+      const outcome = await agent.run(
+        { queue, bytes, inputs: [1], attemptsMax: 1 },
+        `${queue}-large`,
+      );
       expect(outcome).toMatchObject({ result: bytes, isEcho: true });
       await program.release();
       expect(await held).toMatchObject(HELD);

@@ -20,7 +20,7 @@ export class RawProgram {
   readonly stream;
 
   constructor(endpoint: string, offer: Partial<ServeTasksRequest>) {
-    const options = { "grpc.use_local_subchannel_pool": 1 };
+    const options = { "grpc.use_local_subchannel_pool": 1, "grpc.max_receive_message_length": -1 };
     const client = new TaskServiceClient(endpoint, credentials.createInsecure(), options);
     const stream = (this.stream = client.serveTasks(new Metadata()));
     onTestFinished(() => {

@@ -31,7 +31,7 @@ export async function onMessage(message, ctx) {
     try {
       const content = bytes && new Uint8Array(bytes).fill(7);
       // Marks each 100 KB, which shows pieces that have changed their places.
-      for (let at = 1e5; at < bytes; at += 1e5) content[at] = at / 1e5 + input;
+      for (let at = 0; input && at < bytes; at += 1e5) content[at] = at / 1e5 + input;
       const result = await ctx.task(queue, content ?? input, { ...options, ...more });
       let isEcho = content && true;
       for (let at = 0; at < bytes; at += 1e5) isEcho &&= content[at] === result.content[at];
@@ -95,7 +95,7 @@ const SOURCES = { typescript: { "index.ts": TYPESCRIPT }, python: { "agent.py": 
 export interface Order {
   queue: string;
   inputs?: unknown[];
-  /** Size of an input of bytes. A number in `inputs` varies them. */
+  /** Size of an input of bytes. In TypeScript, a number in `inputs` adds marks to them. */
   bytes?: number;
   watches?: boolean;
   abortsAtProgress?: boolean;
