@@ -24,6 +24,7 @@ Standard input is a deleted file in TMPDIR, so it is complete even if this progr
 The other streams are sockets, so on Linux the command can't open /dev/stdout or /dev/stderr.
 The result is complete when standard output closes, so redirect the output of background processes.
 A cancellation stops the command's process group. So does the end of its attempt.
+A process that makes a group of its own escapes that, so give timeout(1) the option --foreground.
 A command that is stopped counts as interrupted, whatever its exit code.
 After a timeout or a lost lease, the retry does not wait for a command that uses its grace time.
 The first Ctrl-C or SIGTERM waits for the running commands, and the second stops them.`;
