@@ -11,7 +11,6 @@ import {
   BODY_BYTES_HEADER,
   BODY_ID_HEADER,
   BODY_PART,
-  LARGE_REQUEST_BYTES,
   NO_BODY,
 } from "../../../src/actors/message/large-bodies.ts";
 import { draftOf } from "./draft.ts";
@@ -34,6 +33,8 @@ type Code = (handler: Handler) => unknown;
 const IDLE_MS_MAX = 600_000;
 /** Applies if a new body finds no memory. */
 const CROWDED_IDLE_MS_MAX = 60_000;
+/** Size above which a request leaves garbage that is worth a collection. */
+const LARGE_REQUEST_BYTES = 256 * 1024;
 const LOST =
   "The actor no longer has the body of this request, for example because of a deployment. Send the request again.";
 

@@ -17,8 +17,6 @@ export const BODY_AT_HEADER = "http-body-at";
 export const NO_BODY = -1;
 /** Size of the request message's content. That content is the SHA-256 hash of the body, which tells a duplicate from a different request. */
 export const BODY_DIGEST_BYTES = 32;
-/** Size of a request above which an SDK collects garbage, also if the body has arrived with the request. */
-export const LARGE_REQUEST_BYTES = 256 * 1024;
 
 /** Header of a request: how many bytes of a response body fit into one reply and one turn. Absent if that is at least PART_BYTES_DEFAULT. */
 export const PART_BYTES_HEADER = "http-part-bytes";

@@ -27,6 +27,7 @@ _FAILED, _START, _DELIVER, _EXPORT_STATE, _IMPORT_STATE = 0, 3, 4, 5, 6
 _WITH_INSTRUCTIONS = 2
 # As in src/actors/message/large-bodies.ts.
 _BODY_DIGEST_BYTES = 32
+# As in sdk/agent/runtime/large-bodies.ts.
 _LARGE_REQUEST_BYTES = 256 * 1024
 
 _agent = None

@@ -67,9 +67,9 @@ async function* decoded(
     yield* { [Symbol.asyncIterator]: () => chunks };
   };
   const decoder = DECODERS.get(encoding)!(first.value[0]!);
-  const failure = feed(decoder, all(), encoding).catch((error: Error) => {
-    decoder.destroy(error);
-    return error;
+  const failure = feed(decoder, all(), encoding).catch((error: unknown) => {
+    decoder.destroy(error as Error);
+    return error as Error;
   });
   yield* decoder as AsyncIterable<Buffer>;
   // The decoder may have ended before its input.

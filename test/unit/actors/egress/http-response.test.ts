@@ -65,7 +65,7 @@ describe.each([
   const outcomeOf = async (...body: Buffer[]) =>
     call(`POST ${await answer(...body)}/`).then(
       (response) => response.body,
-      (error: { code: string }) => error.code,
+      (error: unknown) => (error as { code: string }).code,
     );
 
   test("is refused if it is cut off", async () => {

@@ -163,10 +163,10 @@ final class Leases {
   ServeTasksRequest takeReports(Pieces pieces, int pieceBytes) {
     ServeTasksRequest.Builder request = ServeTasksRequest.newBuilder();
     int bytes = 0;
+    int endBytesMax = pieceBytes == 0 ? Integer.MAX_VALUE : pieceBytes;
     for (Iterator<Attempt> each = due.iterator(); each.hasNext(); ) {
       Attempt attempt = each.next();
-      int endBytes = bytesOf(attempt.end);
-      int most = bytesOf(attempt.progress) + (pieceBytes == 0 ? endBytes : Math.min(endBytes, pieceBytes));
+      int most = bytesOf(attempt.progress) + Math.min(bytesOf(attempt.end), endBytesMax);
       int count = request.getReportsCount();
       if (count > 0 && (bytes + most > REQUEST_BYTES || count + 2 > REPORTS_MAX)) {
         break;
