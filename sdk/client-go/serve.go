@@ -176,6 +176,7 @@ func (q *queueServer) run(ctx context.Context, stop <-chan struct{}) error {
 			q.isDraining, q.stream.heartbeatAt = true, time.Time{}
 		case <-abort:
 			abortAll(errStopping)
+			q.stream.prolongsStop = false
 		case <-q.channel.closed:
 			return nil
 		case <-q.stream.writable:
@@ -354,7 +355,7 @@ func (q *queueServer) write() {
 		return
 	case !s.hasBegun:
 		q.offer.Stream++
-		request, s.hasBegun = q.heartbeat(), true
+		request, s.hasBegun, s.prolongsStop = q.heartbeat(), true, !q.isDraining
 		proto.Merge(request, q.offer)
 	case s.terms == nil:
 		return
@@ -398,13 +399,15 @@ func (q *queueServer) nextReports() *caxtonv1.ServeTasksRequest {
 		add(attempt.progress)
 		attempt.progress = nil
 		if attempt.final != nil {
-			next := q.stream.pieces.cut(attempt.final, pieceBytes)
+			next := q.stream.pieces.cut(attempt.final, pieceBytes, attempt.ending != nil)
 			add(next)
 			if next == nil {
 				continue
 			}
 			if next.Kind == caxtonv1.TaskReportKind_TASK_REPORT_KIND_PIECE {
-				q.idleSince = time.Time{}
+				if q.stream.prolongsStop {
+					q.idleSince = time.Time{}
+				}
 				continue
 			}
 			attempt.writtenOn = q.stream

@@ -33,12 +33,17 @@ func (p *pieces) join(item *caxtonv1.Task) *caxtonv1.Task {
 }
 
 // cut returns the next report that the caller must write for a final one, or nil while another result is being written.
-func (p *pieces) cut(final *caxtonv1.TaskReport, pieceBytes int) *caxtonv1.TaskReport {
+// isEnded says that a node has ended the lease, so that no node would accept the result.
+func (p *pieces) cut(final *caxtonv1.TaskReport, pieceBytes int, isEnded bool) *caxtonv1.TaskReport {
 	if pieceBytes == 0 || len(final.Content) <= pieceBytes {
 		return final
 	}
 	if p.writing != nil && p.writing != final {
 		return nil
+	}
+	if isEnded {
+		p.writing, p.writtenBytes = nil, 0
+		return &caxtonv1.TaskReport{Lease: final.Lease, Kind: caxtonv1.TaskReportKind_TASK_REPORT_KIND_INTERRUPTED}
 	}
 	rest := final.Content[p.writtenBytes:]
 	if len(rest) <= pieceBytes {

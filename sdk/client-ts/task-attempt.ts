@@ -44,6 +44,7 @@ export interface Task extends Content {
 
 /**
  * Returns the result, which is encoded like the content of a message. An error fails the attempt.
+ * Async handlers run concurrently, so they must not share the object that they return.
  * After the task's signal has aborted, any result or error counts as an interruption, because the work may be half done.
  */
 export type TaskHandler = (task: Task) => unknown;
@@ -84,6 +85,10 @@ export class TaskAttempt {
 
   get isAborted(): boolean {
     return this.#reason !== undefined;
+  }
+
+  get isEnded(): boolean {
+    return this.#ending !== undefined;
   }
 
   /**

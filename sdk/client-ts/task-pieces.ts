@@ -17,17 +17,22 @@ export class Pieces {
     return { ...item, content: Buffer.concat(pieces.map(({ content }) => content)) };
   }
 
-  /** Returns the next report that the caller must write for a final one, or undefined while another result is being written. */
-  cut(final: TaskReport, pieceBytes: number): TaskReport | undefined {
+  /**
+   * Returns the next report that the caller must write for a final one, or undefined while another result is being written.
+   * `isEnded` says that a node has ended the lease, so that no node would accept the result.
+   */
+  cut(final: TaskReport, pieceBytes: number, isEnded: boolean): TaskReport | undefined {
     if (pieceBytes === 0 || final.content.length <= pieceBytes) return final;
     if ((this.#writing ??= final) !== final) return undefined;
     const rest = final.content.subarray(this.#writtenBytes);
-    if (rest.length <= pieceBytes) {
+    const { lease } = final;
+    if (isEnded || rest.length <= pieceBytes) {
       [this.#writing, this.#writtenBytes] = [undefined, 0];
-      return { ...final, content: rest };
+      const kind = TaskReportKind.INTERRUPTED;
+      return isEnded ? TaskReport.create({ lease, kind }) : { ...final, content: rest };
     }
     this.#writtenBytes += pieceBytes;
     const content = rest.subarray(0, pieceBytes);
-    return TaskReport.create({ lease: final.lease, kind: TaskReportKind.PIECE, content });
+    return TaskReport.create({ lease, kind: TaskReportKind.PIECE, content });
   }
 }

@@ -94,6 +94,8 @@ export class QueueServer implements TaskServer {
   #pieces = new Pieces();
   /** Size of the reports that the present stream's connection has not taken. */
   #unwritten = { bytes: 0 };
+  /** Whether a written piece prolongs a stop. On later streams it does not, because each may break in turn. */
+  #prolongsStop = false;
   /** Ends the present stream. */
   #giveUp = (): void => undefined;
   #heardMs = 0;
@@ -221,6 +223,7 @@ export class QueueServer implements TaskServer {
       this.#stream = stream;
       this.#heardMs = performance.now();
       [this.#pieces, this.#unwritten] = [new Pieces(), { bytes: 0 }];
+      this.#prolongsStop = !this.#isDraining;
       this.#written.clear();
       for (const attempt of this.#attempts.values()) {
         if (attempt.final?.kind !== TaskReportKind.SUCCEEDED)
@@ -324,12 +327,13 @@ export class QueueServer implements TaskServer {
       const mostBytes = bytesOf(progress) + Math.min(bytesOf(final), pieceBytes || Infinity);
       const isFull = bytes + mostBytes > REQUEST_BYTES || reports.length + 2 > REPORTS_MAX;
       if (isFull && reports.length > 0) break;
-      const next = final && this.#pieces.cut(final, pieceBytes);
+      const next = final && this.#pieces.cut(final, pieceBytes, attempt.isEnded);
       for (const report of [progress, next]) if (report !== undefined) reports.push(report);
       bytes += bytesOf(progress) + bytesOf(next);
       attempt.progress = undefined;
-      if (next?.kind === TaskReportKind.PIECE) this.#idleMs = undefined;
-      else if (next !== undefined) this.#written.add(attempt);
+      if (next?.kind === TaskReportKind.PIECE) {
+        if (this.#prolongsStop && !this.#isAborting) this.#idleMs = undefined;
+      } else if (next !== undefined) this.#written.add(attempt);
       if (final === undefined || this.#written.has(attempt)) this.#due.delete(attempt);
     }
     if (reports.length === 0) return;

@@ -106,20 +106,25 @@ export const TASKS: Behaviours = {
       expect(await program.attempted(1)).toMatchObject([{ key: "whole", text: "nothing" }]);
     }),
 
-  "writes a result from its start on each new stream": (scene) =>
+  "writes a result from its start on each new stream, until its lease has ended": (scene) =>
     withStandIn(scene, LONG_LEASE_MS, async (node) => {
       const content = randomBytes(1000);
       const bytes = { contentType: "application/octet-stream", content };
-      node.write({ tasks: [{ ...taskOf("echo", ""), ...bytes }] });
-      for (const _ of range(2)) {
+      const reported = async () => {
         await vi.waitUntil(() => node.ended().length > 0, OFTEN);
-        expect(node.requests.flatMap(({ reports }) => reports)).toMatchObject([
+        return node.requests.flatMap(({ reports }) => reports);
+      };
+      node.write({ tasks: [{ ...taskOf("echo", ""), ...bytes }] });
+      for (const stop of [[], ["echo"]]) {
+        expect(await reported()).toMatchObject([
           { kind: TaskReportKind.PIECE, content: content.subarray(0, 512) },
           { kind: TaskReportKind.SUCCEEDED, ...bytes, content: content.subarray(512) },
         ]);
+        node.write({ stop });
         node.stream!.removeAllListeners("data").end();
         node.requests.length = 0;
       }
+      expect(await reported()).toMatchObject([{ kind: TaskReportKind.INTERRUPTED }]);
     }),
 
   async "retries a failed attempt with the same key and the last progress"(scene) {

@@ -30,7 +30,7 @@ export async function onMessage(message, ctx) {
     const more = watches ? { onProgress, signal: stop.signal } : {};
     try {
       const content = bytes && new Uint8Array(bytes).fill(7);
-      // Marks each 100 KB, which shows pieces that have changed their places.
+      // Marks each 100 KB, which shows pieces that have changed their positions.
       for (let at = 0; input && at < bytes; at += 1e5) content[at] = at / 1e5 + input;
       const result = await ctx.task(queue, content ?? input, { ...options, ...more });
       let isEcho = content && true;

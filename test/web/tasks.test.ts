@@ -259,7 +259,7 @@ test("a result counts only if its handler has returned before the abort", async 
   ]);
 });
 
-test("a handler may return a buffer that it reuses", async () => {
+test("a synchronous handler may return a buffer that it reuses", async () => {
   const inputs = ["a", "b", "c", "d"];
   await agent.send({ queue: "reused", inputs });
   await until(async () => (await agent.queue("reused"))?.waiting === inputs.length);
@@ -302,6 +302,22 @@ describe("a large input", () => {
     await until(() => program.tasks.some(({ isPiece }) => !isPiece));
     const whole = program.tasks.filter(({ isPiece }) => !isPiece);
     expect(whole.map(({ content }) => String(content))).toEqual(["small"]);
+  });
+
+  test("keeps its lease on the way while other tasks end in a limited queue", async () => {
+    const offer = { queue: "beside", slots: 2, queueSlots: 2, leaseMs: 2000 };
+    await agent.send({ queue: "beside", bytes, attemptsMax: 1 });
+    const program = await stalled(offer);
+    // A task that no program serves lets the server's clock pass the lease.
+    let hasPassed = false;
+    void agent.run({ queue: "beside-unserved", timeoutMs: 3000 }).then(() => (hasPassed = true));
+    const kind = TaskReportKind.FAILED;
+    let ask = 0;
+    await until(() => {
+      program.write({ reports: [TaskReport.create({ lease: `1-${++ask}-9-9`, kind })] });
+      return hasPassed;
+    });
+    expect(await tasksIn("beside")).toMatchObject([{ program: "raw" }]);
   });
 
   test("costs no attempt if its program leaves on the way, until that has happened five times", async () => {
@@ -509,7 +525,6 @@ describe("bad input", () => {
   test.each([
     ["is short", [["one", 1]]],
     ["interrupts another result", [["one"], ["two"]]],
-    ["exceeds the limit", Array.from({ length: 129 }, () => ["one"])],
   ] as [string, [string, number?][]][])("a piece that %s ends the stream", async (_, pieces) => {
     const program = raw({ queue: "pieces" });
     for (const [lease, length = 256 * 1024] of pieces) {
@@ -517,6 +532,20 @@ describe("bad input", () => {
       program.write({ reports: [TaskReport.create(piece)] });
     }
     expect((await program.ended)?.message).toContain("INVALID_ARGUMENT");
+  });
+
+  test("a result whose pieces exceed the limit fails only its task", async () => {
+    const program = raw({ queue: "excess" });
+    const outcome = agent.run({ queue: "excess" });
+    const { lease } = await program.task();
+    const piece = { lease, kind: TaskReportKind.PIECE, content: Buffer.alloc(256 * 1024) };
+    for (let count = 0; count < 129; count++)
+      program.write({ reports: [TaskReport.create(piece)] });
+    expect(await program.succeed(lease, "rest")).toBe("accepted");
+    expect(await outcome).toMatchObject({
+      code: "TASK_REJECTED",
+      error: expect.stringContaining("33816580 bytes") as string,
+    });
   });
 
   test("progress that does not fit its type arrives as bytes", async () => {

@@ -78,11 +78,11 @@ export interface TaskContent {
   readonly content: Uint8Array;
 }
 
-/** How an attempt has ended. A task is `released` if it has not reached the program, and `isCutOff` if a broken stream was the reason. */
+/** How an attempt has ended. A task is `released` if it has not reached the program, and `isUndelivered` if a broken stream was the reason. */
 export type AttemptEnd =
   | ({ readonly kind: "succeeded" } & TaskContent)
   | { readonly kind: "failed" | "rejected" | "interrupted"; readonly error: string }
-  | { readonly kind: "released"; readonly isCutOff?: boolean };
+  | { readonly kind: "released"; readonly isUndelivered?: boolean };
 
 /** A queue. In the answer of one partition, only the home partition has the programs. */
 export interface QueueInfo {

@@ -4,7 +4,7 @@
  */
 import type { OfferedTask } from "../../actors/contract/index.ts";
 import { KIB } from "../../base/quantities/units.ts";
-import { Task, type TaskReport } from "../../gen/caxton/v1/task.ts";
+import { Task, TaskReport, TaskReportKind } from "../../gen/caxton/v1/task.ts";
 import { encodeTask } from "../service/task-service.ts";
 import { refusal } from "../service/validate.ts";
 
@@ -70,7 +70,9 @@ function bytesOf({ content, progress }: OfferedTask): number {
 /** Collects the pieces of one result after the other. */
 export class ResultPieces {
   #lease = "";
+  /** Lacks the pieces above the limit. */
   #pieces: Buffer[] = [];
+  #bytes = 0;
   readonly #bytesMax: number;
   readonly #counted: (bytes: number) => void;
 
@@ -82,29 +84,28 @@ export class ResultPieces {
 
   /** Throws INVALID_ARGUMENT. Dropping a piece instead would cut a result short. */
   add({ lease, content }: TaskReport): void {
-    const message = this.#faultOf(lease, content.length);
-    if (message !== undefined) throw refusal({ at: "reports.content", message });
+    const at = "reports.content";
+    if (content.length !== PIECE_BYTES)
+      throw refusal({ at, message: `must have ${PIECE_BYTES} bytes in a piece` });
+    if (this.#bytes > 0 && lease !== this.#lease)
+      throw refusal({ at, message: "begins a result before the previous one is complete" });
     this.#lease = lease;
+    this.#bytes += PIECE_BYTES;
+    if (this.#bytes > this.#bytesMax) return;
     // A view would keep its whole request in memory.
     this.#pieces.push(Buffer.from(content));
     this.#counted(PIECE_BYTES);
   }
 
-  #faultOf(lease: string, bytes: number): string | undefined {
-    const { length } = this.#pieces;
-    if (bytes !== PIECE_BYTES) return `must have ${PIECE_BYTES} bytes in a piece`;
-    if (length > 0 && lease !== this.#lease)
-      return "begins a result before the previous one is complete";
-    if ((length + 1) * PIECE_BYTES <= this.#bytesMax) return undefined;
-    return `makes a result exceed the ${this.#bytesMax} bytes of limits.messageBytesMax`;
-  }
-
-  /** Returns a final report with its whole content. */
+  /** Returns a final report with its whole content. A result may exceed the limit, because its task may be from a node with a higher one. */
   complete(report: TaskReport): TaskReport {
-    const pieces = this.#pieces;
-    if (pieces.length === 0 || report.lease !== this.#lease) return report;
-    this.#pieces = [];
+    if (this.#bytes === 0 || report.lease !== this.#lease) return report;
+    const [pieces, bytes] = [this.#pieces, this.#bytes + report.content.length];
+    [this.#pieces, this.#bytes] = [[], 0];
     this.#counted(-pieces.length * PIECE_BYTES);
-    return { ...report, content: Buffer.concat([...pieces, report.content]) };
+    if (bytes <= this.#bytesMax || report.kind !== TaskReportKind.SUCCEEDED)
+      return { ...report, content: Buffer.concat([...pieces, report.content]) };
+    const error = `it has run, but its result has ${bytes} bytes, and limits.messageBytesMax is ${this.#bytesMax}`;
+    return TaskReport.create({ lease: report.lease, kind: TaskReportKind.REJECTED, error });
   }
 }

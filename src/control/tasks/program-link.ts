@@ -4,7 +4,7 @@
  * Owns the program's slots.
  * 1. While the stream is read, only the program's requests renew its leases, so a program that hangs as a whole loses them.
  * 2. Renewals don't wait behind progress and results, which need a commit.
- * 3. A task that was claimed and can't be delivered is released, which costs it no attempt.
+ * 3. A task that was claimed and can't be delivered is released. That costs it no attempt, unless a large input is undelivered too often.
  */
 import type {
   AttemptEnd,
@@ -68,7 +68,7 @@ export class ProgramLink implements ProgramSession, ReportListener {
   #reserved = 0;
   #claims = 0;
   #heardMs: number | undefined;
-  #updatedMs = -Infinity;
+  #renewedMs = -Infinity;
   #isQueueFull = false;
   #isDraining = false;
   #isClosed = false;
@@ -111,7 +111,8 @@ export class ProgramLink implements ProgramSession, ReportListener {
     }
     if (isFirst && this.#offer.stream > 1)
       for (const partition of partitions.ids) this.#sendersTo(partition).renewals.complete();
-    if (this.#heardMs - this.#updatedMs >= this.heartbeatMs / 2) {
+    if (this.#heardMs - this.#renewedMs >= this.heartbeatMs / 2) {
+      this.#renewedMs = this.#heardMs;
       this.#renew(this.#finished);
       this.#renew(this.#unsent());
       void this.#update();
@@ -136,8 +137,6 @@ export class ProgramLink implements ProgramSession, ReportListener {
 
   finish(text: string, end: AttemptEnd): void {
     const lease = this.#leaseOf(text);
-    // A program knows the lease from the first piece, and may report before the last.
-    this.#events.withdraw(text);
     this.#held.delete(text);
     this.#finished.set(text, lease);
     this.#report(text, lease, { end });
@@ -256,16 +255,16 @@ export class ProgramLink implements ProgramSession, ReportListener {
     return { text, lease, deliver };
   }
 
-  #release(text: string, lease: Lease, isCutOff = false): void {
+  #release(text: string, lease: Lease, isUndelivered = false): void {
     this.#held.delete(text);
-    this.#report(text, lease, { end: { kind: "released", isCutOff } });
+    this.#report(text, lease, { end: { kind: "released", isUndelivered } });
   }
 
-  /** Releases the tasks that the program can't have begun. A broken stream has cut off only the first of them. */
+  /** Releases the tasks that the program can't have begun. */
   #withdrawAll(isBroken: boolean): void {
-    for (const [i, [text, lease]] of this.#unsent().entries()) {
+    for (const [text, lease] of this.#unsent()) {
       this.#events.withdraw(text);
-      this.#release(text, lease, isBroken && i === 0);
+      this.#release(text, lease, isBroken);
     }
   }
 
@@ -285,7 +284,6 @@ export class ProgramLink implements ProgramSession, ReportListener {
 
   /** Sends the program's status soon. If that fails, the next heartbeat retries it. */
   readonly #update = coalesce(async () => {
-    this.#updatedMs = this.#ports.clock.monotonicMs();
     await this.#slots.update().catch(() => undefined);
   });
 

@@ -88,6 +88,7 @@ class Attempt:
         """Kept for the next stream, because a node may die before it has stored the progress."""
         self.final: TaskReport | None = None
         self.result_bytes = 0
+        """Kept beside `final`, because each read of a message's content copies it."""
         timeout = offered.timeout_ms / 1000
         self._timeout_at = now + (max(timeout / 2, timeout - DELIVERY) or math.inf)
         # Reasons for the handler's abort and for the lease's end.
@@ -109,6 +110,11 @@ class Attempt:
             _report=lambda *content: self._deliver(task_pb2.TASK_REPORT_KIND_PROGRESS, *content),
             _reason=lambda: self._reason,
         )
+
+    @property
+    def is_ended(self) -> bool:
+        """True if a node has ended the lease, so that no node would accept a result."""
+        return self._ending is not None
 
     def ended(self, now: float, safe: float) -> str:
         """Called when a node has ended the lease. The node gives no reason, so this derives one from the times.

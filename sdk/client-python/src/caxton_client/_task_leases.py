@@ -66,6 +66,8 @@ class Leases:
         # Time at which a stop has found all handlers ended.
         self._idle = math.inf
         self._is_draining = False
+        # Whether a written piece prolongs a stop. On later streams it does not, because each may break in turn.
+        self._prolongs_stop = False
         self.is_aborting = False
         self.terms: TaskTerms | None = None
         """Set when the present stream's node has sent them."""
@@ -85,6 +87,7 @@ class Leases:
     def opened(self, now: float) -> ServeTasksRequest:
         """Returns the first request of a new stream."""
         self._heard, self._due, self.pieces = now, dict(self.attempts), Pieces()
+        self._prolongs_stop = not self._is_draining
         self._written.clear()
         for attempt in self.attempts.values():
             if attempt.final is None or attempt.final.kind != TASK_REPORT_KIND_SUCCEEDED:
@@ -152,13 +155,14 @@ class Leases:
                 most += min(attempt.result_bytes, piece_bytes or attempt.result_bytes) + len(final.error)
             if reports and (size + most > REQUEST_BYTES or len(reports) + 2 > REPORTS_MAX):
                 break
-            following = final and self.pieces.cut(final, attempt.result_bytes, piece_bytes)
+            following = self.pieces.cut(attempt, piece_bytes)
             own = [report for report in (progress, following) if report is not None]
             reports += own
             size += most if own else 0
             attempt.progress = None
             if following is not None and following.kind == TASK_REPORT_KIND_PIECE:
-                self._idle = math.inf
+                if self._prolongs_stop and not self.is_aborting:
+                    self._idle = math.inf
             elif following is not None:
                 self._written.add(lease)
             if final is None or lease in self._written:

@@ -1,6 +1,7 @@
 """Joins the pieces of inputs, and cuts results into pieces. Each stream of ServeTasks has its own."""
 
-from .v1.task_pb2 import TASK_REPORT_KIND_PIECE, Task, TaskReport
+from ._task_attempt import Attempt
+from .v1.task_pb2 import TASK_REPORT_KIND_INTERRUPTED, TASK_REPORT_KIND_PIECE, Task, TaskReport
 
 
 class Pieces:
@@ -21,19 +22,19 @@ class Pieces:
             item.content = b"".join(piece.content for piece in pieces)
         return item
 
-    def cut(self, final: TaskReport, content_bytes: int, piece_bytes: int) -> TaskReport | None:
-        """Returns the next report that the caller must write for a final one, or None while another result is written.
-
-        The caller gives the size, because each read of a message's content copies it.
-        """
-        if not 0 < piece_bytes < content_bytes:
+    def cut(self, attempt: Attempt, piece_bytes: int) -> TaskReport | None:
+        """Returns the next report to write for the attempt's final one, or None while another result is written."""
+        final = attempt.final
+        if final is None or not 0 < piece_bytes < attempt.result_bytes:
             return final
         if self._writing is None:
             self._writing, self._rest = final, memoryview(final.content)
         if self._writing is not final:
             return None
         content, self._rest = bytes(self._rest[:piece_bytes]), self._rest[piece_bytes:]
-        if self._rest:
+        if self._rest and not attempt.is_ended:
             return TaskReport(lease=final.lease, kind=TASK_REPORT_KIND_PIECE, content=content)
         self._writing, self._rest = None, memoryview(b"")
+        if attempt.is_ended:
+            return TaskReport(lease=final.lease, kind=TASK_REPORT_KIND_INTERRUPTED)
         return TaskReport(lease=final.lease, kind=final.kind, content_type=final.content_type, content=content)

@@ -25,8 +25,10 @@ const INHERITED_LEASE_MS_MIN = 30_000;
 const SWEEP_MS = 100;
 /** Longest time between two such passes. A pass that is this late shows that the node was frozen. */
 const WATCH_MS = 250;
-/** Number of deliveries that may be cut off before they count as a failed attempt. An input that never arrives would be sent for ever. */
-const CUT_DELIVERIES_MAX = 5;
+/** Number of broken deliveries of a large input that count as a failed attempt. An input that never arrives would be sent for ever. */
+const BROKEN_DELIVERIES_MAX = 5;
+/** A smaller task does not cause such breaks, but may wait behind one that does. */
+const LARGE_TASK_BYTES = 256 * 1024;
 /** Space for an entry with a shortened error, in which JSON may escape each character. */
 const ENTRY_BYTES = 3 * SMALL_ENTRY_BYTES;
 
@@ -152,17 +154,18 @@ export class TaskAttempts {
       const size = `${end.content.length} bytes, and the agent's spec.limits.messageBytesMax is ${max}`;
       this.#tasks.fail(queued, "TASK_REJECTED", `has run, but its result has ${size}`);
     } else if (end.kind === "succeeded") this.#tasks.succeed(queued, end);
-    else if (end.kind === "released") this.#release(queued, end.isCutOff === true);
+    else if (end.kind === "released") this.#release(queued, end.isUndelivered === true);
     else if (end.kind === "rejected")
       this.#tasks.fail(queued, "TASK_REJECTED", `was rejected: ${end.error}`);
     else if (end.kind === "failed") this.#failed(queued, `failed: ${end.error}`, false);
     else this.#failed(queued, `was interrupted: ${end.error}`, true);
   }
 
-  #release(queued: QueuedTask, isCutOff: boolean): void {
-    if (isCutOff && ++queued.cutDeliveries % CUT_DELIVERIES_MAX === 0) {
-      const { attempt, envelope } = queued.task;
-      const times = `broke ${CUT_DELIVERIES_MAX} times before its ${envelope.length} bytes had arrived`;
+  #release(queued: QueuedTask, isUndelivered: boolean): void {
+    const { attempt, envelope } = queued.task;
+    const isCounted = isUndelivered && envelope.length > LARGE_TASK_BYTES;
+    if (isCounted && ++queued.brokenDeliveries % BROKEN_DELIVERIES_MAX === 0) {
+      const times = `broke ${BROKEN_DELIVERIES_MAX} times before its ${envelope.length} bytes had arrived`;
       const why = `has not begun: the connection to a program, last ${attempt!.program}, ${times}`;
       this.#failed(queued, why, false);
     } else this.#requeue(queued, { kind: "task-release", ...namesOf(queued.queue, [queued]) });
@@ -210,7 +213,7 @@ export class TaskAttempts {
       const attempt = queued.task.attempt!;
       if (attempt.program !== program || attempt.stream >= stream || queued.isEnding) continue;
       if (!held.has(`${queued.ask.number} ${attempt.stream} ${attempt.claim}`))
-        this.#end(queued, { kind: "released", isCutOff: true });
+        this.#end(queued, { kind: "released", isUndelivered: true });
     }
   }
 }

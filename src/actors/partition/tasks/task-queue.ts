@@ -12,7 +12,7 @@ export interface QueuedTask {
   leaseUntilMs: number;
   stream: number;
   /** Number of times that a broken stream has kept the task from its program, under this owner. */
-  cutDeliveries: number;
+  brokenDeliveries: number;
   /** Set while the entry that ends the attempt or the task waits for its frame. */
   isEnding: boolean;
   /** Set if that entry has the program's final report. The functions are called when it is written. */

@@ -1501,7 +1501,8 @@ export const TaskServiceService = {
    *   can take long while a partition moves. It also sends `stop` unasked, and renews the leases itself while it does not
    *   read the stream.
    * - sends a content above `piece_bytes` in pieces if the program `takes_pieces`, so that answers pass between them. Until
-   *   a task is written whole, each request renews its lease, and the node may take it back without notice.
+   *   a task is written whole, the program's heartbeats renew its lease too, and the node may take it back without notice.
+   *   For a large input, every fifth stream that breaks before its arrival counts as a failed attempt.
    * - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
    * - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
    *   its rights. It takes no compression.
@@ -1525,7 +1526,8 @@ export const TaskServiceService = {
    *    again on each new stream, once, and before the attempt's unanswered final report. A SUCCEEDED report needs none.
    * 7. writes a result above `piece_bytes` in pieces, from its start on each new stream, and one result after the other.
    *    It writes a piece only when the connection has taken the previous one, so that heartbeats and small reports pass
-   *    between them. For a stop, each piece counts as an answer.
+   *    between them. After `stop`, it writes INTERRUPTED in place of the rest. A stop that does not abort
+   *    waits for as long as the stream on which it has begun takes pieces.
    */
   serveTasks: {
     path: "/caxton.v1.TaskService/ServeTasks" as const,
@@ -1572,7 +1574,8 @@ export interface TaskServiceServer extends UntypedServiceImplementation {
    *   can take long while a partition moves. It also sends `stop` unasked, and renews the leases itself while it does not
    *   read the stream.
    * - sends a content above `piece_bytes` in pieces if the program `takes_pieces`, so that answers pass between them. Until
-   *   a task is written whole, each request renews its lease, and the node may take it back without notice.
+   *   a task is written whole, the program's heartbeats renew its lease too, and the node may take it back without notice.
+   *   For a large input, every fifth stream that breaks before its arrival counts as a failed attempt.
    * - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
    * - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
    *   its rights. It takes no compression.
@@ -1596,7 +1599,8 @@ export interface TaskServiceServer extends UntypedServiceImplementation {
    *    again on each new stream, once, and before the attempt's unanswered final report. A SUCCEEDED report needs none.
    * 7. writes a result above `piece_bytes` in pieces, from its start on each new stream, and one result after the other.
    *    It writes a piece only when the connection has taken the previous one, so that heartbeats and small reports pass
-   *    between them. For a stop, each piece counts as an answer.
+   *    between them. After `stop`, it writes INTERRUPTED in place of the rest. A stop that does not abort
+   *    waits for as long as the stream on which it has begun takes pieces.
    */
   serveTasks: handleBidiStreamingCall<ServeTasksRequest, ServeTasksResponse>;
   /** Lists the queues that have tasks or programs. */
@@ -1619,7 +1623,8 @@ export interface TaskServiceClient extends Client {
    *   can take long while a partition moves. It also sends `stop` unasked, and renews the leases itself while it does not
    *   read the stream.
    * - sends a content above `piece_bytes` in pieces if the program `takes_pieces`, so that answers pass between them. Until
-   *   a task is written whole, each request renews its lease, and the node may take it back without notice.
+   *   a task is written whole, the program's heartbeats renew its lease too, and the node may take it back without notice.
+   *   For a large input, every fifth stream that breaks before its arrival counts as a failed attempt.
    * - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
    * - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
    *   its rights. It takes no compression.
@@ -1643,7 +1648,8 @@ export interface TaskServiceClient extends Client {
    *    again on each new stream, once, and before the attempt's unanswered final report. A SUCCEEDED report needs none.
    * 7. writes a result above `piece_bytes` in pieces, from its start on each new stream, and one result after the other.
    *    It writes a piece only when the connection has taken the previous one, so that heartbeats and small reports pass
-   *    between them. For a stop, each piece counts as an answer.
+   *    between them. After `stop`, it writes INTERRUPTED in place of the rest. A stop that does not abort
+   *    waits for as long as the stream on which it has begun takes pieces.
    */
   serveTasks(): ClientDuplexStream<ServeTasksRequest, ServeTasksResponse>;
   serveTasks(options: Partial<CallOptions>): ClientDuplexStream<ServeTasksRequest, ServeTasksResponse>;

@@ -171,7 +171,8 @@ final class Leases {
       if (count > 0 && (bytes + most > REQUEST_BYTES || count + 2 > REPORTS_MAX)) {
         break;
       }
-      TaskReport next = attempt.end == null ? null : pieces.cut(attempt.end, pieceBytes);
+      boolean isEnded = attempt.ending != null;
+      TaskReport next = attempt.end == null ? null : pieces.cut(attempt.end, pieceBytes, isEnded);
       Stream.of(attempt.progress, next).filter(Objects::nonNull).forEach(request::addReports);
       bytes += bytesOf(attempt.progress) + bytesOf(next);
       attempt.progress = null;

@@ -29,14 +29,19 @@ final class Pieces {
 
   /**
    * Returns the next report that the caller must write for a final one, or null while another
-   * result is being written.
+   * result is being written. No node would accept the result of a lease that is ended.
    */
-  TaskReport cut(TaskReport end, int pieceBytes) {
+  TaskReport cut(TaskReport end, int pieceBytes, boolean isEnded) {
     if (pieceBytes == 0 || end.getContent().size() <= pieceBytes) {
       return end;
     }
     if (writtenBytes > 0 && !end.getLease().equals(writtenLease)) {
       return null;
+    }
+    if (isEnded) {
+      writtenBytes = 0;
+      TaskReportKind kind = TaskReportKind.TASK_REPORT_KIND_INTERRUPTED;
+      return TaskReport.newBuilder().setLease(end.getLease()).setKind(kind).build();
     }
     ByteString rest = end.getContent().substring(writtenBytes);
     if (rest.size() <= pieceBytes) {

@@ -268,6 +268,9 @@ public final class TaskServer implements AutoCloseable {
     private long heartbeatNs = heardNs;
     private boolean isHalfClosed;
 
+    /** Whether a written piece prolongs a stop. Later streams don't, because each may break. */
+    private boolean prolongsStop;
+
     TaskStream(Call call, Node node) {
       this.call = call;
       this.node = node;
@@ -280,6 +283,7 @@ public final class TaskServer implements AutoCloseable {
           return CompletableFuture.completedFuture(null);
         }
         stream = this;
+        prolongsStop = !isDraining;
         attempt.start(this, Connection.headersOf(call.token()));
         attempt.request(Integer.MAX_VALUE);
         attempt.sendMessage(renewal().mergeFrom(offer).setStream(++streams).build());
@@ -302,7 +306,8 @@ public final class TaskServer implements AutoCloseable {
     void write() {
       while (!isHalfClosed && terms != null && leases.hasReports() && attempt.isReady()) {
         ServeTasksRequest request = leases.takeReports(pieces, terms.getPieceBytes());
-        if (request.getReportsList().stream().anyMatch(Leases::isPiece)) {
+        boolean hasPiece = request.getReportsList().stream().anyMatch(Leases::isPiece);
+        if (hasPiece && prolongsStop && !isAborting) {
           busyNs = System.nanoTime();
         }
         attempt.sendMessage(request);
