@@ -278,7 +278,8 @@ describe("a large input", () => {
     program.stream.on("data", function pause({ tasks }: ServeTasksResponse) {
       if (tasks.length > 0) program.stream.pause().off("data", pause);
     });
-    expect(await program.task()).toMatchObject({ isPiece: true });
+    await until(() => (program.write({}), program.tasks.length > 0));
+    expect(program.tasks[0]).toMatchObject({ isPiece: true });
     return program;
   }
 
@@ -321,9 +322,9 @@ describe("a large input", () => {
   });
 
   test("costs no attempt if its program leaves on the way, until that has happened five times", async () => {
-    const outcome = agent.run({ queue: "cut", bytes, attemptsMax: 1 });
+    const outcome = agent.run({ queue: "undelivered", bytes, attemptsMax: 1 });
     for (let count = 1; count <= 5; count++)
-      (await stalled({ queue: "cut", program: `raw-${count}` })).stream.cancel();
+      (await stalled({ queue: "undelivered", program: `raw-${count}` })).stream.cancel();
     expect(await outcome).toMatchObject({
       code: "TASK_FAILED",
       error: expect.stringContaining("last raw-5, broke 5 times") as string,
