@@ -15,6 +15,7 @@ const LINGER_MS_MAX = 2000;
 /** Codes of errors with which a request is refused before its whole body has arrived. */
 const REFUSED_EARLY: ReadonlySet<string> = new Set([
   "REQUEST_TOO_LARGE",
+  "REQUEST_TOO_SLOW",
   "MESSAGE_TOO_LARGE",
   "OVERLOADED",
   "UNAUTHENTICATED",

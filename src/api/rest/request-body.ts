@@ -4,6 +4,7 @@ import type { IncomingMessage } from "node:http";
 import { Readable } from "node:stream";
 import { Busboy } from "@fastify/busboy";
 import { CaxtonError, shorten } from "../../base/errors.ts";
+import { MIB } from "../../base/quantities/units.ts";
 import { withoutMark } from "../../base/read-text.ts";
 import type { Receiving } from "../http/receiving.ts";
 import { isJsonType, refusal } from "../service/validate.ts";
@@ -67,6 +68,10 @@ export async function readJsonBody(
   }
 }
 
+/** A body must end or grow by PROGRESS_BYTES within this time. A limit for the whole body would cut off large ones on slow links. */
+const PROGRESS_MS = 60_000;
+const PROGRESS_BYTES = MIB;
+
 /** Reads a body as it is. */
 export function receive(
   request: IncomingMessage,
@@ -81,14 +86,21 @@ export function receive(
   return new Promise((resolve, reject) => {
     const chunks: Buffer[] = [];
     const fail = (error: Error): void => {
+      clearTimeout(stalled);
       body.end();
       chunks.length = 0;
       request.off("data", take);
       reject(error);
     };
     const body = receiving.begin(fail);
+    const stalled = setTimeout(() => fail(new CaxtonError("REQUEST_TOO_SLOW")), PROGRESS_MS);
+    let nextBytes = PROGRESS_BYTES;
     const take = (chunk: Buffer): void => {
       chunks.push(chunk);
+      if (body.bytes + chunk.length >= nextBytes) {
+        nextBytes = body.bytes + chunk.length + PROGRESS_BYTES;
+        stalled.refresh();
+      }
       body.add(chunk.length);
       try {
         checkBytes(body.bytes);
@@ -101,6 +113,7 @@ export function receive(
     };
     request.on("data", take);
     request.on("end", () => {
+      clearTimeout(stalled);
       body.end();
       resolve(Buffer.concat(chunks));
     });

@@ -8,8 +8,8 @@ import { serveSockets, wantsWebSocket } from "../web/sockets/serve-sockets.ts";
 import { restRoutes } from "./handler.ts";
 import { answerBy, type Route } from "./routes.ts";
 
-/** Time for a client to send its request. */
-const REQUEST_TIMEOUT_MS = 60_000;
+/** Bounds a request whose body the node does not read. request-body.ts ends the others sooner, if they are too slow. */
+const REQUEST_TIMEOUT_MS = 3_600_000;
 const HEADERS_TIMEOUT_MS = 10_000;
 /**
  * Time for which an idle connection stays open. A proxy must be the side that closes it, or a request that crosses the close

@@ -287,6 +287,14 @@ export const REQUEST_ERRORS = define({
     text: "The caller, the agent or its namespace has had all the messages that its rate allows.",
     hint: "Wait for the time that the error names, or ask for a higher rate. docs/operate/quotas.md lists the rates.",
   },
+  REQUEST_TOO_SLOW: {
+    grpc: "DEADLINE_EXCEEDED",
+    http: 408,
+    retryable: true,
+    effect: "none",
+    text: "The body of the request has neither ended nor grown by 1 MiB within a minute.",
+    hint: "Send the request again, over a faster connection or with a smaller body.",
+  },
   STREAM_EXPIRED: {
     grpc: "DEADLINE_EXCEEDED",
     http: 504,
