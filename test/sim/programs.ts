@@ -256,7 +256,7 @@ class Program {
       isBehind: false,
       unsent: [],
       withdraw: () => false,
-      saved: () => undefined,
+      spaceFreed: () => undefined,
       task: (task) => send(() => this.#run(task)),
       answered: (lease, answer) => send(() => answered(lease, answer)),
     };

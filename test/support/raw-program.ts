@@ -43,6 +43,11 @@ export class RawProgram {
     this.stream.write(ServeTasksRequest.create(fields));
   }
 
+  writePieces(lease: string, count: number, bytes = 256 * 1024): void {
+    const piece = { lease, kind: TaskReportKind.PIECE, content: Buffer.alloc(bytes) };
+    for (let i = 0; i < count; i++) this.write({ reports: [TaskReport.create(piece)] });
+  }
+
   async task(index = 0): Promise<Task> {
     await until(() => this.tasks.length > index);
     return this.tasks[index]!;

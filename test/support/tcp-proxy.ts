@@ -24,6 +24,8 @@ export class TcpProxy {
   #healed = Promise.withResolvers<undefined>();
   /** Number of times that a fault has held back data or closed a connection. */
   affected = 0;
+  /** Bytes that have arrived, in both directions. */
+  passedBytes = 0;
   /** The answers that were dropped since the last `cut`, as Latin-1. */
   swallowed = "";
 
@@ -104,6 +106,7 @@ export class TcpProxy {
     let last = Promise.resolve();
     let passedMs = 0;
     from.on("data", (bytes) => {
+      this.passedBytes += bytes.length;
       if (direction === "answers") {
         if (this.#isSwallowing) {
           this.swallowed += bytes.toString("latin1");

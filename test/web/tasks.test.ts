@@ -23,6 +23,7 @@ import { KitNode } from "./kit-node.ts";
 const port = await reservePort();
 const node = new KitNode([
   "storage.sizeBytesMax=1073741824",
+  "limits.receivingBytesMax=67108864",
   `api.grpc.port=${port}`,
   "egress.allowedAddresses=127.0.0.1",
 ]);
@@ -332,6 +333,56 @@ describe("a large input", () => {
   });
 });
 
+describe("a large result", () => {
+  test("arrives beside others, although they exceed limits.receivingBytesMax together", async () => {
+    const [bytes, inputs] = [30 * MIB, [1, 2, 3]];
+    const all = Promise.withResolvers<undefined>();
+    let begun = 0;
+    const handler = async () => {
+      if (++begun === inputs.length) all.resolve(undefined);
+      await all.promise;
+      return Buffer.alloc(bytes);
+    };
+    const proxy = await TcpProxy.start(node.server.grpcPort);
+    onTestFinished(() => proxy.close());
+    proxy.disturb({ bytesPerSecond: 20 * MIB });
+    for (const _ of inputs) agent.serve("crowded", handler, { slots: 1 }, ownClient(proxy.url));
+    const order = { queue: "crowded", bytes: 1, attemptsMax: 1 };
+    const outcomes = await Promise.all(inputs.map((key) => agent.run(order, `crowded-${key}`)));
+    expect(outcomes).toMatchObject(inputs.map(() => ({ result: bytes })));
+    expect(proxy.passedBytes).toBeLessThan(1.05 * inputs.length * bytes);
+  });
+
+  test("that stalls gives way to those that wait for its space", async () => {
+    const programs = ["first", "second", "third"].map((program, i) =>
+      raw({ queue: "stalled", program, leaseMs: i === 0 ? 1000 : 0 }),
+    );
+    programs[0]!.writePieces("1-1-1-1", 100);
+    // The answer shows that the node has read the pieces.
+    await programs[0]!.succeed("1-2-1-1", "");
+    for (const program of programs.slice(1)) program.writePieces("1-1-1-1", 100);
+    expect((await programs[0]!.ended)?.message).toContain("has stalled");
+    for (const program of programs.slice(1))
+      expect(await program.succeed("1-1-1-1", "rest")).toBe("refused");
+  });
+
+  test("interrupts its attempt if five streams break before it has arrived", async () => {
+    const outcome = agent.run({ queue: "resent", attemptsMax: 1 });
+    const { lease } = await raw({ queue: "resent" }).task();
+    for (let stream = 2; stream <= 7; stream++) {
+      expect(await tasksIn("resent")).toMatchObject([{ program: "raw" }]);
+      const program = raw({ queue: "resent", stream, held: [lease] });
+      program.writePieces(lease, 1);
+      // The answer shows that the node has read the piece.
+      await program.succeed("1-2-1-1", "");
+    }
+    expect(await outcome).toMatchObject({
+      code: "OUTCOME_UNKNOWN",
+      error: expect.stringContaining("broke 5 times before its result") as string,
+    });
+  });
+});
+
 describe("a queue", () => {
   test("runs no more tasks than the lowest limit of its programs", async () => {
     let [running, most] = [0, 0];
@@ -528,10 +579,7 @@ describe("bad input", () => {
     ["interrupts another result", [["one"], ["two"]]],
   ] as [string, [string, number?][]][])("a piece that %s ends the stream", async (_, pieces) => {
     const program = raw({ queue: "pieces" });
-    for (const [lease, length = 256 * 1024] of pieces) {
-      const piece = { lease, kind: TaskReportKind.PIECE, content: Buffer.alloc(length) };
-      program.write({ reports: [TaskReport.create(piece)] });
-    }
+    for (const [lease, length] of pieces) program.writePieces(lease, 1, length);
     expect((await program.ended)?.message).toContain("INVALID_ARGUMENT");
   });
 
@@ -539,9 +587,7 @@ describe("bad input", () => {
     const program = raw({ queue: "excess" });
     const outcome = agent.run({ queue: "excess" });
     const { lease } = await program.task();
-    const piece = { lease, kind: TaskReportKind.PIECE, content: Buffer.alloc(256 * 1024) };
-    for (let count = 0; count < 129; count++)
-      program.write({ reports: [TaskReport.create(piece)] });
+    program.writePieces(lease, 129);
     expect(await program.succeed(lease, "rest")).toBe("accepted");
     expect(await outcome).toMatchObject({
       code: "TASK_REJECTED",

@@ -43,7 +43,7 @@ type TaskServiceClient interface {
 	//   read the stream.
 	// - sends a content above `piece_bytes` in pieces if the program `takes_pieces`, so that answers pass between them. Until
 	//   a task is written whole, the program's heartbeats renew its lease too, and the node may take it back without notice.
-	//   For a large input, every fifth stream that breaks before its arrival counts as a failed attempt.
+	// - fails an attempt when five streams have broken before a large input or its result had arrived.
 	// - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
 	// - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
 	//   its rights. It takes no compression.
@@ -65,10 +65,10 @@ type TaskServiceClient interface {
 	//    further task. If no node answers in time, it ends the stream without `done`.
 	// 6. keeps the newest progress of each attempt, because a node may die before it has stored it. It writes that progress
 	//    again on each new stream, once, and before the attempt's unanswered final report. A SUCCEEDED report needs none.
-	// 7. writes a result above `piece_bytes` in pieces, from its start on each new stream, and one result after the other.
-	//    It writes a piece only when the connection has taken the previous one, so that heartbeats and small reports pass
-	//    between them. After `stop`, it writes INTERRUPTED in place of the rest. A stop that does not abort
-	//    waits for as long as the stream on which it has begun takes pieces.
+	// 7. writes a result above `piece_bytes` in pieces, from its start on each new stream, and one result after the other. A
+	//    request has at most one piece, and is written only when the connection has taken the previous one, so that heartbeats
+	//    and small reports pass between them. After `stop`, it writes INTERRUPTED in place of the rest. A program that drains
+	//    without an abort waits for as long as the stream on which it began to drain takes pieces.
 	ServeTasks(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ServeTasksRequest, ServeTasksResponse], error)
 	// Lists the queues that have tasks or programs.
 	ListQueues(ctx context.Context, in *ListQueuesRequest, opts ...grpc.CallOption) (*ListQueuesResponse, error)
@@ -136,7 +136,7 @@ type TaskServiceServer interface {
 	//   read the stream.
 	// - sends a content above `piece_bytes` in pieces if the program `takes_pieces`, so that answers pass between them. Until
 	//   a task is written whole, the program's heartbeats renew its lease too, and the node may take it back without notice.
-	//   For a large input, every fifth stream that breaks before its arrival counts as a failed attempt.
+	// - fails an attempt when five streams have broken before a large input or its result had arrived.
 	// - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
 	// - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
 	//   its rights. It takes no compression.
@@ -158,10 +158,10 @@ type TaskServiceServer interface {
 	//    further task. If no node answers in time, it ends the stream without `done`.
 	// 6. keeps the newest progress of each attempt, because a node may die before it has stored it. It writes that progress
 	//    again on each new stream, once, and before the attempt's unanswered final report. A SUCCEEDED report needs none.
-	// 7. writes a result above `piece_bytes` in pieces, from its start on each new stream, and one result after the other.
-	//    It writes a piece only when the connection has taken the previous one, so that heartbeats and small reports pass
-	//    between them. After `stop`, it writes INTERRUPTED in place of the rest. A stop that does not abort
-	//    waits for as long as the stream on which it has begun takes pieces.
+	// 7. writes a result above `piece_bytes` in pieces, from its start on each new stream, and one result after the other. A
+	//    request has at most one piece, and is written only when the connection has taken the previous one, so that heartbeats
+	//    and small reports pass between them. After `stop`, it writes INTERRUPTED in place of the rest. A program that drains
+	//    without an abort waits for as long as the stream on which it began to drain takes pieces.
 	ServeTasks(grpc.BidiStreamingServer[ServeTasksRequest, ServeTasksResponse]) error
 	// Lists the queues that have tasks or programs.
 	ListQueues(context.Context, *ListQueuesRequest) (*ListQueuesResponse, error)

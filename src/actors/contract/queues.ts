@@ -31,7 +31,7 @@ export interface ProgramEvents {
   withdraw(lease: string): boolean;
   answered(lease: string, answer: "renewed" | "stop" | "accepted" | "refused"): void;
   /** Called when `unsavedBytes` of the session has fallen. */
-  saved(): void;
+  spaceFreed(): void;
 }
 
 /** One stream of a program. The methods that take leases throw INVALID_ARGUMENT if a text is no lease. */
@@ -44,6 +44,8 @@ export interface ProgramSession {
   /** Called in place of the heartbeats that the node does not read. */
   renewAll(): void;
   progress(lease: string, progress: TaskContent): void;
+  /** Called for the first piece of a result on this stream. */
+  resultBegun(lease: string): void;
   finish(lease: string, end: AttemptEnd): void;
   /** Called when `isBehind` has become false. */
   caughtUp(): void;

@@ -19,6 +19,7 @@ import { type Admission, admissionOf } from "./admission.ts";
 import { requestOf } from "./decode.ts";
 import { toServiceError } from "./errors.ts";
 import { Exchange, type ExchangeStream } from "./exchange.ts";
+import { ResultSpace } from "./result-space.ts";
 import { TaskStream, type TaskStreamCall } from "./task-stream.ts";
 
 export function handlersOf(
@@ -153,10 +154,11 @@ function exchanging(api: ApiContext, method: string) {
 }
 
 function serving(api: ApiContext, method: string) {
+  const space = new ResultSpace(api.config);
   return (stream: TaskStreamCall): void => {
     const admission = admissionOf(api, method, stream);
     const end = endOnce(stream, admission.record);
-    new TaskStream(stream, { api, call: callInfo(admission, stream), end }).start();
+    new TaskStream(stream, { api, space, call: callInfo(admission, stream), end }).start();
   };
 }
 

@@ -37,11 +37,6 @@ export class RequestStream {
     this.#received.add(-(PREFIX_BYTES + encodedBytesOf(request)));
   }
 
-  /** Counts bytes of taken requests that the caller keeps until further requests complete them. A negative number frees them. */
-  kept(bytes: number): void {
-    this.#received.add(bytes);
-  }
-
   end(): void {
     this.#received.end();
   }

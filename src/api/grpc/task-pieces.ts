@@ -7,6 +7,7 @@ import { KIB } from "../../base/quantities/units.ts";
 import { Task, TaskReport, TaskReportKind } from "../../gen/caxton/v1/task.ts";
 import { encodeTask } from "../service/task-service.ts";
 import { refusal } from "../service/validate.ts";
+import type { ResultHolder, ResultSpace } from "./result-space.ts";
 
 export const PIECE_BYTES = 256 * KIB;
 /** Approximate size of an answer, or of a task without its content. */
@@ -74,16 +75,17 @@ export class ResultPieces {
   #pieces: Buffer[] = [];
   #bytes = 0;
   readonly #bytesMax: number;
-  readonly #counted: (bytes: number) => void;
+  readonly #space: ResultSpace;
+  readonly #holder: ResultHolder;
 
-  /** Calls `counted` with each change of the size that it holds. */
-  constructor(bytesMax: number, counted: (bytes: number) => void) {
+  constructor(bytesMax: number, space: ResultSpace, holder: ResultHolder) {
     this.#bytesMax = bytesMax;
-    this.#counted = counted;
+    this.#space = space;
+    this.#holder = holder;
   }
 
-  /** Throws INVALID_ARGUMENT. Dropping a piece instead would cut a result short. */
-  add({ lease, content }: TaskReport): void {
+  /** Returns true for a first piece. Throws INVALID_ARGUMENT or OVERLOADED, because dropping a piece would cut a result short. */
+  add({ lease, content }: TaskReport): boolean {
     const at = "reports.content";
     if (content.length !== PIECE_BYTES)
       throw refusal({ at, message: `must have ${PIECE_BYTES} bytes in a piece` });
@@ -91,10 +93,12 @@ export class ResultPieces {
       throw refusal({ at, message: "begins a result before the previous one is complete" });
     this.#lease = lease;
     this.#bytes += PIECE_BYTES;
-    if (this.#bytes > this.#bytesMax) return;
-    // A view would keep its whole request in memory.
-    this.#pieces.push(Buffer.from(content));
-    this.#counted(PIECE_BYTES);
+    if (this.#bytes <= this.#bytesMax) {
+      this.#space.add(this.#holder, PIECE_BYTES);
+      // A view would keep its whole request in memory.
+      this.#pieces.push(Buffer.from(content));
+    }
+    return this.#bytes === PIECE_BYTES;
   }
 
   /** Returns a final report with its whole content. A result may exceed the limit, because its task may be from a node with a higher one. */
@@ -102,7 +106,7 @@ export class ResultPieces {
     if (this.#bytes === 0 || report.lease !== this.#lease) return report;
     const [pieces, bytes] = [this.#pieces, this.#bytes + report.content.length];
     [this.#pieces, this.#bytes] = [[], 0];
-    this.#counted(-pieces.length * PIECE_BYTES);
+    this.#space.free(this.#holder);
     if (bytes <= this.#bytesMax || report.kind !== TaskReportKind.SUCCEEDED)
       return { ...report, content: Buffer.concat([...pieces, report.content]) };
     const error = `it has run, but its result has ${bytes} bytes, and limits.messageBytesMax is ${this.#bytesMax}`;

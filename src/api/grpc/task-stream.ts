@@ -3,13 +3,13 @@
  *
  * Owns the responses that have not left.
  * 1. A program that has not read its tasks gets no further ones.
- * 2. The stream is not read while too many answers are unread, or too many bytes of its reports are not durable. In the second case the
- *    node renews the leases itself.
+ * 2. The stream is not read while too many answers are unread, too many bytes of its reports are not durable, or its result waits for
+ *    space. In the last two cases the node renews the leases itself.
  * 3. Tasks are written only as fast as the connection takes them, so that answers don't wait behind them.
  */
 import type { ServerDuplexStream } from "@grpc/grpc-js";
 import type { OfferedTask, ProgramEvents, ProgramSession } from "../../actors/contract/index.ts";
-import { asCaxtonError, type CaxtonError } from "../../base/errors.ts";
+import { asCaxtonError, type CaxtonError, overloaded } from "../../base/errors.ts";
 import { MIB } from "../../base/quantities/units.ts";
 import {
   type ServeTasksRequest,
@@ -21,14 +21,18 @@ import type { OpenCall } from "../open-calls.ts";
 import { type ApiContext, type IncomingCall, nodeIsStopping } from "../request.ts";
 import { servingIn } from "../service/access-rules.ts";
 import { endOf, offerOf, progressOf } from "../service/task-service.ts";
+import { refusal } from "../service/validate.ts";
 import { requestOf } from "./decode.ts";
 import { RequestStream } from "./request-stream.ts";
+import type { ResultHolder, ResultSpace } from "./result-space.ts";
 import { ITEM_BYTES, PIECE_BYTES, ResultPieces, UnsentTasks } from "./task-pieces.ts";
 
 /** Size of the unread tasks or answers at which a program is behind. */
 const BEHIND_BYTES = MIB;
 /** Share of limits.inflightBytesMax for the reports of one stream. */
 const REPORT_BYTES_SHARE = 1 / 4;
+/** Heartbeats without a piece after which a result gives way to those that wait for it. They last at most a lease. */
+const STALLED_HEARTBEATS = 10;
 
 export type TaskStreamCall = ServerDuplexStream<
   ServeTasksRequest | CaxtonError,
@@ -37,12 +41,13 @@ export type TaskStreamCall = ServerDuplexStream<
 
 export interface TaskStreamPorts {
   readonly api: ApiContext;
+  readonly space: ResultSpace;
   readonly call: IncomingCall;
   /** Sends the status. Only its first call has an effect. */
   end(error: CaxtonError | undefined): void;
 }
 
-export class TaskStream implements ProgramEvents {
+export class TaskStream implements ProgramEvents, ResultHolder {
   readonly #stream: TaskStreamCall;
   readonly #ports: TaskStreamPorts;
   readonly #requests: RequestStream;
@@ -59,6 +64,7 @@ export class TaskStream implements ProgramEvents {
   readonly #unread = { taskBytes: 0, answers: 0 };
   readonly #resultBytesMax: number;
   readonly #results: ResultPieces;
+  #heartbeatsSincePiece = 0;
   /** Kinds of the final reports that have no answer, by lease. */
   readonly #finals = new Map<string, string>();
   #isEnded = false;
@@ -68,7 +74,7 @@ export class TaskStream implements ProgramEvents {
     this.#ports = ports;
     this.#requests = new RequestStream(stream, ports.api.receiving, this.#refuse);
     this.#resultBytesMax = ports.api.config.current.limits.messageBytesMax;
-    this.#results = new ResultPieces(this.#resultBytesMax, (bytes) => this.#requests.kept(bytes));
+    this.#results = new ResultPieces(this.#resultBytesMax, ports.space, this);
   }
 
   start(): void {
@@ -109,10 +115,7 @@ export class TaskStream implements ProgramEvents {
     this.#queue = offer.queue;
     this.#unsent.hasPieces = request.takesPieces;
     this.#next().terms = { leaseMs: offer.leaseMs, heartbeatMs, ...sizes };
-    this.#heartbeat = setInterval(() => {
-      if (this.#stream.writableLength === 0) this.#next();
-      if (this.#hasUnsaved) session.renewAll();
-    }, heartbeatMs);
+    this.#heartbeat = setInterval(() => this.#beat(session), heartbeatMs);
     // The partitions would release a lease that `held` lacks before they get its report.
     const held = [...request.held, ...request.reports.map(({ lease }) => lease)];
     this.#take(session, { ...request, held });
@@ -120,16 +123,32 @@ export class TaskStream implements ProgramEvents {
 
   #take(session: ProgramSession, { held, reports, draining, done }: ServeTasksRequest): void {
     session.heard(held, draining);
+    let pieces = 0;
     for (const report of reports) {
       if (report.kind === TaskReportKind.PROGRESS)
         session.progress(report.lease, progressOf(report));
-      else if (report.kind === TaskReportKind.PIECE) this.#results.add(report);
-      else this.#finish(session, this.#results.complete(report));
-      // A piece may have exceeded limits.receivingBytesMax.
-      if (this.#isEnded) return;
+      else if (report.kind !== TaskReportKind.PIECE)
+        this.#finish(session, this.#results.complete(report));
+      // The node can make a result wait only between requests.
+      else if (++pieces > 1) throw refusal({ at: "reports", message: "have more than one piece" });
+      else if (this.#results.add(report)) session.resultBegun(report.lease);
     }
+    if (pieces > 0) this.#heartbeatsSincePiece = 0;
     if (done) this.#end("done", undefined);
     else this.#regulate();
+  }
+
+  #beat(session: ProgramSession): void {
+    if (this.#stream.writableLength === 0) this.#next();
+    if (this.#isHeldBack) {
+      this.#heartbeatsSincePiece = 0;
+      session.renewAll();
+    } else if (
+      ++this.#heartbeatsSincePiece > STALLED_HEARTBEATS &&
+      this.#ports.space.isAwaited(this)
+    ) {
+      this.#refuse(overloaded("The result has stalled, and other results need its space."));
+    }
   }
 
   #finish(session: ProgramSession, report: TaskReport): void {
@@ -197,17 +216,19 @@ export class TaskStream implements ProgramEvents {
     });
   }
 
-  saved(): void {
+  spaceFreed(): void {
     if (this.#stream.isPaused()) this.#regulate();
   }
 
-  get #hasUnsaved(): boolean {
-    const { inflightBytesMax } = this.#ports.api.config.current.limits;
-    return this.#session!.unsavedBytes >= inflightBytesMax * REPORT_BYTES_SHARE;
+  /** True while the node does not read for a reason of its own. */
+  get #isHeldBack(): boolean {
+    const { api, space } = this.#ports;
+    const unsavedBytesMax = api.config.current.limits.inflightBytesMax * REPORT_BYTES_SHARE;
+    return this.#session!.unsavedBytes >= unsavedBytesMax || space.mustWait(this);
   }
 
   #regulate(): void {
-    const isFull = this.#hasUnsaved || this.#unread.answers * ITEM_BYTES >= BEHIND_BYTES;
+    const isFull = this.#isHeldBack || this.#unread.answers * ITEM_BYTES >= BEHIND_BYTES;
     if (isFull) this.#stream.pause();
     else this.#stream.resume();
   }
@@ -220,6 +241,7 @@ export class TaskStream implements ProgramEvents {
     this.#unwatch?.();
     this.#session?.close(how);
     this.#requests.end();
+    this.#ports.space.free(this);
     this.#ports.api.openCalls.remove(this.#open);
     this.#ports.end(error);
   }

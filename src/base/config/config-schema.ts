@@ -224,7 +224,7 @@ const limitsSchema = z
       MIB,
       64 * GIB,
       64 * MIB,
-      "Size of all requests that are still being received. Beyond it the largest request is rejected.",
+      "Size of all requests that are still being received. Beyond it the largest request is rejected. Large results of tasks have the same space again, and wait if it is full.",
     ),
     inflightBytesMax: memoryShare(
       MIB,

@@ -135,6 +135,11 @@ export class ProgramLink implements ProgramSession, ReportListener {
     if (lease !== undefined) this.#report(text, lease, { progress });
   }
 
+  resultBegun(text: string): void {
+    const lease = this.#held.get(text);
+    if (lease !== undefined) this.#report(text, lease, { beginsResult: true });
+  }
+
   finish(text: string, end: AttemptEnd): void {
     const lease = this.#leaseOf(text);
     this.#held.delete(text);
@@ -325,6 +330,6 @@ export class ProgramLink implements ProgramSession, ReportListener {
 
   counted(bytes: number): void {
     this.unsavedBytes += bytes;
-    if (bytes < 0 && !this.#isClosed) this.#events.saved();
+    if (bytes < 0 && !this.#isClosed) this.#events.spaceFreed();
   }
 }

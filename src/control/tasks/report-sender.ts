@@ -16,7 +16,7 @@ const BATCH_BYTES = 1024 * 1024;
 /** Time for which progress waits for newer progress. */
 const PROGRESS_MS = 100;
 
-export type Change = Pick<LeaseReport, "leftMs" | "progress" | "end">;
+export type Change = Pick<LeaseReport, "leftMs" | "progress" | "beginsResult" | "end">;
 
 /** By the text of the lease. */
 type Batch = Map<string, LeaseReport>;

@@ -25,7 +25,7 @@ const INHERITED_LEASE_MS_MIN = 30_000;
 const SWEEP_MS = 100;
 /** Longest time between two such passes. A pass that is this late shows that the node was frozen. */
 const WATCH_MS = 250;
-/** Number of broken deliveries of a large input that count as a failed attempt. An input that never arrives would be sent for ever. */
+/** Number of broken deliveries of a large input or result that fail an attempt. A content that never arrives would be sent for ever. */
 const BROKEN_DELIVERIES_MAX = 5;
 /** A smaller task does not cause such breaks, but may wait behind one that does. */
 const LARGE_TASK_BYTES = 256 * 1024;
@@ -47,6 +47,7 @@ export class TaskAttempts {
     const attempt = queued.task.attempt!;
     queued.queue.started(queued, attempt);
     queued.stream = attempt.stream;
+    queued.resultStreams = 0;
     this.#setLease(queued, this.#host.clock.servedMs() + leaseMs);
   }
 
@@ -121,7 +122,8 @@ export class TaskAttempts {
     return isSame && attempt.claim === claim ? queued : undefined;
   }
 
-  #take(queued: QueuedTask, stream: number, { leftMs, progress, end }: LeaseReport): void {
+  #take(queued: QueuedTask, stream: number, report: LeaseReport): void {
+    const { leftMs, progress, beginsResult, end } = report;
     // The node of an earlier stream may notice its break only after the program has opened the next one.
     if (stream >= queued.stream) {
       queued.stream = stream;
@@ -129,6 +131,10 @@ export class TaskAttempts {
       if (progress !== undefined) this.#progress(queued, progress);
     }
     if (end !== undefined) this.#end(queued, end);
+    else if (beginsResult === true && ++queued.resultStreams > BROKEN_DELIVERIES_MAX) {
+      const error = `it has run, but the connection to ${queued.task.attempt!.program} broke ${BROKEN_DELIVERIES_MAX} times before its result had arrived`;
+      this.#end(queued, { kind: "interrupted", error });
+    }
   }
 
   #progress(queued: QueuedTask, { contentType, content }: TaskContent): void {

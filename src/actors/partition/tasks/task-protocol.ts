@@ -47,6 +47,8 @@ export interface LeaseReport extends Omit<Claim, "program"> {
   /** Makes the lease end after this time. */
   readonly leftMs?: number | undefined;
   readonly progress?: TaskContent | undefined;
+  /** Says that a stream has brought the first piece of the result. */
+  readonly beginsResult?: boolean | undefined;
   readonly end?: AttemptEnd | undefined;
 }
 

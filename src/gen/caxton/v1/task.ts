@@ -1502,7 +1502,7 @@ export const TaskServiceService = {
    *   read the stream.
    * - sends a content above `piece_bytes` in pieces if the program `takes_pieces`, so that answers pass between them. Until
    *   a task is written whole, the program's heartbeats renew its lease too, and the node may take it back without notice.
-   *   For a large input, every fifth stream that breaks before its arrival counts as a failed attempt.
+   * - fails an attempt when five streams have broken before a large input or its result had arrived.
    * - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
    * - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
    *   its rights. It takes no compression.
@@ -1524,10 +1524,10 @@ export const TaskServiceService = {
    *    further task. If no node answers in time, it ends the stream without `done`.
    * 6. keeps the newest progress of each attempt, because a node may die before it has stored it. It writes that progress
    *    again on each new stream, once, and before the attempt's unanswered final report. A SUCCEEDED report needs none.
-   * 7. writes a result above `piece_bytes` in pieces, from its start on each new stream, and one result after the other.
-   *    It writes a piece only when the connection has taken the previous one, so that heartbeats and small reports pass
-   *    between them. After `stop`, it writes INTERRUPTED in place of the rest. A stop that does not abort
-   *    waits for as long as the stream on which it has begun takes pieces.
+   * 7. writes a result above `piece_bytes` in pieces, from its start on each new stream, and one result after the other. A
+   *    request has at most one piece, and is written only when the connection has taken the previous one, so that heartbeats
+   *    and small reports pass between them. After `stop`, it writes INTERRUPTED in place of the rest. A program that drains
+   *    without an abort waits for as long as the stream on which it began to drain takes pieces.
    */
   serveTasks: {
     path: "/caxton.v1.TaskService/ServeTasks" as const,
@@ -1575,7 +1575,7 @@ export interface TaskServiceServer extends UntypedServiceImplementation {
    *   read the stream.
    * - sends a content above `piece_bytes` in pieces if the program `takes_pieces`, so that answers pass between them. Until
    *   a task is written whole, the program's heartbeats renew its lease too, and the node may take it back without notice.
-   *   For a large input, every fifth stream that breaks before its arrival counts as a failed attempt.
+   * - fails an attempt when five streams have broken before a large input or its result had arrived.
    * - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
    * - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
    *   its rights. It takes no compression.
@@ -1597,10 +1597,10 @@ export interface TaskServiceServer extends UntypedServiceImplementation {
    *    further task. If no node answers in time, it ends the stream without `done`.
    * 6. keeps the newest progress of each attempt, because a node may die before it has stored it. It writes that progress
    *    again on each new stream, once, and before the attempt's unanswered final report. A SUCCEEDED report needs none.
-   * 7. writes a result above `piece_bytes` in pieces, from its start on each new stream, and one result after the other.
-   *    It writes a piece only when the connection has taken the previous one, so that heartbeats and small reports pass
-   *    between them. After `stop`, it writes INTERRUPTED in place of the rest. A stop that does not abort
-   *    waits for as long as the stream on which it has begun takes pieces.
+   * 7. writes a result above `piece_bytes` in pieces, from its start on each new stream, and one result after the other. A
+   *    request has at most one piece, and is written only when the connection has taken the previous one, so that heartbeats
+   *    and small reports pass between them. After `stop`, it writes INTERRUPTED in place of the rest. A program that drains
+   *    without an abort waits for as long as the stream on which it began to drain takes pieces.
    */
   serveTasks: handleBidiStreamingCall<ServeTasksRequest, ServeTasksResponse>;
   /** Lists the queues that have tasks or programs. */
@@ -1624,7 +1624,7 @@ export interface TaskServiceClient extends Client {
    *   read the stream.
    * - sends a content above `piece_bytes` in pieces if the program `takes_pieces`, so that answers pass between them. Until
    *   a task is written whole, the program's heartbeats renew its lease too, and the node may take it back without notice.
-   *   For a large input, every fifth stream that breaks before its arrival counts as a failed attempt.
+   * - fails an attempt when five streams have broken before a large input or its result had arrived.
    * - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
    * - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
    *   its rights. It takes no compression.
@@ -1646,10 +1646,10 @@ export interface TaskServiceClient extends Client {
    *    further task. If no node answers in time, it ends the stream without `done`.
    * 6. keeps the newest progress of each attempt, because a node may die before it has stored it. It writes that progress
    *    again on each new stream, once, and before the attempt's unanswered final report. A SUCCEEDED report needs none.
-   * 7. writes a result above `piece_bytes` in pieces, from its start on each new stream, and one result after the other.
-   *    It writes a piece only when the connection has taken the previous one, so that heartbeats and small reports pass
-   *    between them. After `stop`, it writes INTERRUPTED in place of the rest. A stop that does not abort
-   *    waits for as long as the stream on which it has begun takes pieces.
+   * 7. writes a result above `piece_bytes` in pieces, from its start on each new stream, and one result after the other. A
+   *    request has at most one piece, and is written only when the connection has taken the previous one, so that heartbeats
+   *    and small reports pass between them. After `stop`, it writes INTERRUPTED in place of the rest. A program that drains
+   *    without an abort waits for as long as the stream on which it began to drain takes pieces.
    */
   serveTasks(): ClientDuplexStream<ServeTasksRequest, ServeTasksResponse>;
   serveTasks(options: Partial<CallOptions>): ClientDuplexStream<ServeTasksRequest, ServeTasksResponse>;
