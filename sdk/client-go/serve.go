@@ -176,13 +176,16 @@ func (q *queueServer) run(ctx context.Context, stop <-chan struct{}) error {
 			q.isDraining, q.stream.heartbeatAt = true, time.Time{}
 		case <-abort:
 			abortAll(errStopping)
-			q.stream.prolongsStop = false
 		case <-q.channel.closed:
 			return nil
 		case <-q.stream.writable:
 			q.stream.isIdle = true
 		case response := <-q.stream.responses:
 			q.received(response)
+			// A stop waits for a large result that is on its way.
+			if handlers.Err() == nil && slices.Contains(response.Renewed, q.stream.pieces.writing.GetLease()) {
+				q.idleSince = time.Time{}
+			}
 			for _, item := range response.Tasks {
 				task := q.stream.pieces.join(item)
 				if task == nil {
@@ -355,7 +358,7 @@ func (q *queueServer) write() {
 		return
 	case !s.hasBegun:
 		q.offer.Stream++
-		request, s.hasBegun, s.prolongsStop = q.heartbeat(), true, !q.isDraining
+		request, s.hasBegun = q.heartbeat(), true
 		proto.Merge(request, q.offer)
 	case s.terms == nil:
 		return
@@ -401,13 +404,7 @@ func (q *queueServer) nextReports() *caxtonv1.ServeTasksRequest {
 		if attempt.final != nil {
 			next := q.stream.pieces.cut(attempt.final, pieceBytes, attempt.ending != nil)
 			add(next)
-			if next == nil {
-				continue
-			}
-			if next.Kind == caxtonv1.TaskReportKind_TASK_REPORT_KIND_PIECE {
-				if q.stream.prolongsStop {
-					q.idleSince = time.Time{}
-				}
+			if next == nil || next.Kind == caxtonv1.TaskReportKind_TASK_REPORT_KIND_PIECE {
 				continue
 			}
 			attempt.writtenOn = q.stream

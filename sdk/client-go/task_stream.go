@@ -29,8 +29,6 @@ type taskStream struct {
 	terms       *caxtonv1.TaskTerms
 	heartbeatAt time.Time
 	pieces      pieces
-	// prolongsStop is true if a written piece does so. On streams after a stop it does not, because each may break in turn.
-	prolongsStop bool
 }
 
 // openTaskStream opens a stream after delay. The stream ends if its node sends nothing for the time of silence.

@@ -94,8 +94,6 @@ export class QueueServer implements TaskServer {
   #pieces = new Pieces();
   /** Size of the reports that the present stream's connection has not taken. */
   #unwritten = { bytes: 0 };
-  /** Whether a written piece prolongs a stop. On later streams it does not, because each may break in turn. */
-  #prolongsStop = false;
   /** Ends the present stream. */
   #giveUp = (): void => undefined;
   #heardMs = 0;
@@ -223,7 +221,6 @@ export class QueueServer implements TaskServer {
       this.#stream = stream;
       this.#heardMs = performance.now();
       [this.#pieces, this.#unwritten] = [new Pieces(), { bytes: 0 }];
-      this.#prolongsStop = !this.#isDraining;
       this.#written.clear();
       for (const attempt of this.#attempts.values()) {
         if (attempt.final?.kind !== TaskReportKind.SUCCEEDED)
@@ -251,6 +248,8 @@ export class QueueServer implements TaskServer {
       const attempt = this.#attempts.get(lease);
       if (attempt !== undefined) [attempt.renewedMs, attempt.confirmedMs] = [nowMs, this.#readMs];
     }
+    // A stop waits for a large result that is on its way.
+    if (!this.#isAborting && renewed.includes(this.#pieces.writingLease)) this.#idleMs = undefined;
     const safeMs = this.#offer.leaseMs || BROKEN_LEASE_MS;
     for (const lease of stop) {
       const attempt = this.#attempts.get(lease);
@@ -331,9 +330,7 @@ export class QueueServer implements TaskServer {
       for (const report of [progress, next]) if (report !== undefined) reports.push(report);
       bytes += bytesOf(progress) + bytesOf(next);
       attempt.progress = undefined;
-      if (next?.kind === TaskReportKind.PIECE) {
-        if (this.#prolongsStop && !this.#isAborting) this.#idleMs = undefined;
-      } else if (next !== undefined) this.#written.add(attempt);
+      if (next !== undefined && next.kind !== TaskReportKind.PIECE) this.#written.add(attempt);
       if (final === undefined || this.#written.has(attempt)) this.#due.delete(attempt);
     }
     if (reports.length === 0) return;

@@ -81,21 +81,25 @@ export const TASKS: Behaviours = {
     );
   },
 
-  "keeps its leases while an input and a result each take longer than one to pass": (scene) =>
+  "keeps its leases, also in a stop, while an input and a result each take longer than one": (
+    scene,
+  ) =>
     behindProxies(scene, ["a"], async (client, [proxy]) => {
       const { agent, name: queue } = scene;
       const program = await serving(client, queue, { leaseMs: SLOW_LEASE_MS });
       const held = agent.run({ queue, inputs: ["hold"], attemptsMax: 1 });
       await program.attempted(1);
       const bytes = 7 * MIB + 1;
-      proxy!.disturb({ bytesPerSecond: bytes / (SLOW_LEASE_MS / 1000 + 1) });
-      const outcome = await agent.run(
-        { queue, bytes, inputs: [1], attemptsMax: 1 },
-        `${queue}-large`,
-      );
-      expect(outcome).toMatchObject({ result: bytes, isEcho: true });
-      await program.release();
-      expect(await held).toMatchObject(HELD);
+      proxy!.disturb({ bytesPerSecond: bytes / (SLOW_LEASE_MS / 1000 + 3) });
+      const large = agent.run({ queue, bytes, inputs: [1], attemptsMax: 1 }, `${queue}-large`);
+      await program.attempted(2);
+      await Promise.all([program.release(), program.stop()]);
+      expect(await Promise.all([held, large])).toMatchObject([
+        HELD,
+        { result: bytes, isEcho: true },
+      ]);
+      await program.running;
+      expect(program.warnings()).toEqual([]);
     }),
 
   "drops the pieces of a task that its node has taken back": (scene) =>

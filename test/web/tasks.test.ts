@@ -307,12 +307,12 @@ describe("a large input", () => {
   });
 
   test("keeps its lease on the way while other tasks end in a limited queue", async () => {
-    const offer = { queue: "beside", slots: 2, queueSlots: 2, leaseMs: 2000 };
+    const offer = { queue: "beside", slots: 2, queueSlots: 2, leaseMs: 4000 };
     await agent.send({ queue: "beside", bytes, attemptsMax: 1 });
     const program = await stalled(offer);
     // A task that no program serves lets the server's clock pass the lease.
     let hasPassed = false;
-    void agent.run({ queue: "beside-unserved", timeoutMs: 3000 }).then(() => (hasPassed = true));
+    void agent.run({ queue: "beside-unserved", timeoutMs: 5000 }).then(() => (hasPassed = true));
     const kind = TaskReportKind.FAILED;
     let ask = 0;
     await until(() => {
@@ -378,7 +378,7 @@ describe("a large result", () => {
     }
     expect(await outcome).toMatchObject({
       code: "OUTCOME_UNKNOWN",
-      error: expect.stringContaining("broke 5 times before its result") as string,
+      error: expect.stringContaining("5 streams of the program raw have ended") as string,
     });
   });
 });

@@ -43,7 +43,9 @@ type TaskServiceClient interface {
 	//   read the stream.
 	// - sends a content above `piece_bytes` in pieces if the program `takes_pieces`, so that answers pass between them. Until
 	//   a task is written whole, the program's heartbeats renew its lease too, and the node may take it back without notice.
-	// - fails an attempt when five streams have broken before a large input or its result had arrived.
+	// - ends an attempt when five streams have ended before its large input or its result had arrived.
+	// - stops reading while a result waits for memory. It ends the stream with OVERLOADED if too many results wait, or if they
+	//   wait for this stream's result, which is too slow.
 	// - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
 	// - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
 	//   its rights. It takes no compression.
@@ -68,7 +70,7 @@ type TaskServiceClient interface {
 	// 7. writes a result above `piece_bytes` in pieces, from its start on each new stream, and one result after the other. A
 	//    request has at most one piece, and is written only when the connection has taken the previous one, so that heartbeats
 	//    and small reports pass between them. After `stop`, it writes INTERRUPTED in place of the rest. A program that drains
-	//    without an abort waits for as long as the stream on which it began to drain takes pieces.
+	//    without an abort waits for as long as the lease of that result is renewed.
 	ServeTasks(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ServeTasksRequest, ServeTasksResponse], error)
 	// Lists the queues that have tasks or programs.
 	ListQueues(ctx context.Context, in *ListQueuesRequest, opts ...grpc.CallOption) (*ListQueuesResponse, error)
@@ -136,7 +138,9 @@ type TaskServiceServer interface {
 	//   read the stream.
 	// - sends a content above `piece_bytes` in pieces if the program `takes_pieces`, so that answers pass between them. Until
 	//   a task is written whole, the program's heartbeats renew its lease too, and the node may take it back without notice.
-	// - fails an attempt when five streams have broken before a large input or its result had arrived.
+	// - ends an attempt when five streams have ended before its large input or its result had arrived.
+	// - stops reading while a result waits for memory. It ends the stream with OVERLOADED if too many results wait, or if they
+	//   wait for this stream's result, which is too slow.
 	// - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
 	// - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
 	//   its rights. It takes no compression.
@@ -161,7 +165,7 @@ type TaskServiceServer interface {
 	// 7. writes a result above `piece_bytes` in pieces, from its start on each new stream, and one result after the other. A
 	//    request has at most one piece, and is written only when the connection has taken the previous one, so that heartbeats
 	//    and small reports pass between them. After `stop`, it writes INTERRUPTED in place of the rest. A program that drains
-	//    without an abort waits for as long as the stream on which it began to drain takes pieces.
+	//    without an abort waits for as long as the lease of that result is renewed.
 	ServeTasks(grpc.BidiStreamingServer[ServeTasksRequest, ServeTasksResponse]) error
 	// Lists the queues that have tasks or programs.
 	ListQueues(context.Context, *ListQueuesRequest) (*ListQueuesResponse, error)

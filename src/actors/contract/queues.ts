@@ -30,7 +30,7 @@ export interface ProgramEvents {
   /** Takes a task back. Returns false if it is written completely. */
   withdraw(lease: string): boolean;
   answered(lease: string, answer: "renewed" | "stop" | "accepted" | "refused"): void;
-  /** Called when `unsavedBytes` of the session has fallen. */
+  /** Called when a paused stream may be read again, such as when `unsavedBytes` of the session has fallen. */
   spaceFreed(): void;
 }
 

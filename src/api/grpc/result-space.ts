@@ -7,7 +7,7 @@
 import type { LiveConfig } from "../../base/config/live-config.ts";
 import { overloaded } from "../../base/errors.ts";
 
-/** Each waiting result has a piece, so their number needs a bound too. */
+/** Multiple of the limit at which no further result may begin. Each waiting result holds at least one piece. */
 const REFUSING_FACTOR = 2;
 
 /** A stream that holds the pieces of one result. */
@@ -29,7 +29,8 @@ export class ResultSpace {
   /** Throws OVERLOADED for a first piece if too many results wait. */
   add(holder: ResultHolder, bytes: number): void {
     const before = this.#held.get(holder);
-    if (before === undefined && this.#bytes >= REFUSING_FACTOR * this.#bytesMax)
+    const isCrowded = this.#isContended() && this.#bytes >= REFUSING_FACTOR * this.#bytesMax;
+    if (before === undefined && isCrowded)
       throw overloaded("Too many results of tasks wait for space (limits.receivingBytesMax).");
     this.#held.set(holder, (before ?? 0) + bytes);
     this.#bytes += bytes;

@@ -71,7 +71,7 @@ function bytesOf({ content, progress }: OfferedTask): number {
 /** Collects the pieces of one result after the other. */
 export class ResultPieces {
   #lease = "";
-  /** Lacks the pieces above the limit. */
+  /** Empty if the result has exceeded the limit. */
   #pieces: Buffer[] = [];
   #bytes = 0;
   readonly #bytesMax: number;
@@ -97,19 +97,24 @@ export class ResultPieces {
       this.#space.add(this.#holder, PIECE_BYTES);
       // A view would keep its whole request in memory.
       this.#pieces.push(Buffer.from(content));
-    }
+    } else this.#drop();
     return this.#bytes === PIECE_BYTES;
   }
 
-  /** Returns a final report with its whole content. A result may exceed the limit, because its task may be from a node with a higher one. */
+  /** Returns a final report with its whole content. Rejects a result above the limit: the library may have checked it against another node's. */
   complete(report: TaskReport): TaskReport {
     if (this.#bytes === 0 || report.lease !== this.#lease) return report;
     const [pieces, bytes] = [this.#pieces, this.#bytes + report.content.length];
-    [this.#pieces, this.#bytes] = [[], 0];
-    this.#space.free(this.#holder);
+    this.#bytes = 0;
+    this.#drop();
     if (bytes <= this.#bytesMax || report.kind !== TaskReportKind.SUCCEEDED)
       return { ...report, content: Buffer.concat([...pieces, report.content]) };
     const error = `it has run, but its result has ${bytes} bytes, and limits.messageBytesMax is ${this.#bytesMax}`;
     return TaskReport.create({ lease: report.lease, kind: TaskReportKind.REJECTED, error });
+  }
+
+  #drop(): void {
+    this.#pieces = [];
+    this.#space.free(this.#holder);
   }
 }

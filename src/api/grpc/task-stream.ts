@@ -31,8 +31,10 @@ import { ITEM_BYTES, PIECE_BYTES, ResultPieces, UnsentTasks } from "./task-piece
 const BEHIND_BYTES = MIB;
 /** Share of limits.inflightBytesMax for the reports of one stream. */
 const REPORT_BYTES_SHARE = 1 / 4;
-/** Heartbeats without a piece after which a result gives way to those that wait for it. They last at most a lease. */
-const STALLED_HEARTBEATS = 10;
+/** Time that a piece may take while other results wait for its result. This is about 0.5 Mbit/s. */
+const PIECE_MS = 4000;
+/** Number of heartbeats by which such a result may fall behind that pace. Ten heartbeats last at most a lease. */
+const LATE_HEARTBEATS = 10;
 
 export type TaskStreamCall = ServerDuplexStream<
   ServeTasksRequest | CaxtonError,
@@ -64,7 +66,8 @@ export class TaskStream implements ProgramEvents, ResultHolder {
   readonly #unread = { taskBytes: 0, answers: 0 };
   readonly #resultBytesMax: number;
   readonly #results: ResultPieces;
-  #heartbeatsSincePiece = 0;
+  /** Time by which the result has fallen behind while others wait for it. */
+  #lateMs = 0;
   /** Kinds of the final reports that have no answer, by lease. */
   readonly #finals = new Map<string, string>();
   #isEnded = false;
@@ -133,22 +136,18 @@ export class TaskStream implements ProgramEvents, ResultHolder {
       else if (++pieces > 1) throw refusal({ at: "reports", message: "have more than one piece" });
       else if (this.#results.add(report)) session.resultBegun(report.lease);
     }
-    if (pieces > 0) this.#heartbeatsSincePiece = 0;
+    if (pieces > 0) this.#lateMs = Math.max(0, this.#lateMs - PIECE_MS);
     if (done) this.#end("done", undefined);
     else this.#regulate();
   }
 
   #beat(session: ProgramSession): void {
     if (this.#stream.writableLength === 0) this.#next();
-    if (this.#isHeldBack) {
-      this.#heartbeatsSincePiece = 0;
-      session.renewAll();
-    } else if (
-      ++this.#heartbeatsSincePiece > STALLED_HEARTBEATS &&
-      this.#ports.space.isAwaited(this)
-    ) {
+    if (this.#isHeldBack) session.renewAll();
+    else if (!this.#ports.space.isAwaited(this)) this.#lateMs = 0;
+    else this.#lateMs += session.heartbeatMs;
+    if (this.#lateMs > LATE_HEARTBEATS * session.heartbeatMs)
       this.#refuse(overloaded("The result has stalled, and other results need its space."));
-    }
   }
 
   #finish(session: ProgramSession, report: TaskReport): void {

@@ -142,6 +142,8 @@ export class ProgramLink implements ProgramSession, ReportListener {
 
   finish(text: string, end: AttemptEnd): void {
     const lease = this.#leaseOf(text);
+    // The first piece has the lease, so a program can report before the last.
+    this.#events.withdraw(text);
     this.#held.delete(text);
     this.#finished.set(text, lease);
     this.#report(text, lease, { end });
@@ -265,11 +267,11 @@ export class ProgramLink implements ProgramSession, ReportListener {
     this.#report(text, lease, { end: { kind: "released", isUndelivered } });
   }
 
-  /** Releases the tasks that the program can't have begun. */
+  /** Releases the tasks that the program can't have begun. Only the first of them was on its way. */
   #withdrawAll(isBroken: boolean): void {
-    for (const [text, lease] of this.#unsent()) {
+    for (const [i, [text, lease]] of this.#unsent().entries()) {
       this.#events.withdraw(text);
-      this.#release(text, lease, isBroken);
+      this.#release(text, lease, isBroken && i === 0);
     }
   }
 

@@ -66,8 +66,6 @@ class Leases:
         # Time at which a stop has found all handlers ended.
         self._idle = math.inf
         self._is_draining = False
-        # Whether a written piece prolongs a stop. On later streams it does not, because each may break in turn.
-        self._prolongs_stop = False
         self.is_aborting = False
         self.terms: TaskTerms | None = None
         """Set when the present stream's node has sent them."""
@@ -87,7 +85,6 @@ class Leases:
     def opened(self, now: float) -> ServeTasksRequest:
         """Returns the first request of a new stream."""
         self._heard, self._due, self.pieces = now, dict(self.attempts), Pieces()
-        self._prolongs_stop = not self._is_draining
         self._written.clear()
         for attempt in self.attempts.values():
             if attempt.final is None or attempt.final.kind != TASK_REPORT_KIND_SUCCEEDED:
@@ -111,6 +108,9 @@ class Leases:
         for lease in response.renewed:
             if attempt := self.attempts.get(lease):
                 attempt.renewed = now
+        # A stop waits for a large result that is on its way.
+        if not self.is_aborting and self.pieces.writing_lease in response.renewed:
+            self._idle = math.inf
         safe = self._offer.lease_ms / 1000 or BROKEN_LEASE
         for lease in response.stop:
             if attempt := self.attempts.get(lease):
@@ -160,10 +160,7 @@ class Leases:
             reports += own
             size += most if own else 0
             attempt.progress = None
-            if following is not None and following.kind == TASK_REPORT_KIND_PIECE:
-                if self._prolongs_stop and not self.is_aborting:
-                    self._idle = math.inf
-            elif following is not None:
+            if following is not None and following.kind != TASK_REPORT_KIND_PIECE:
                 self._written.add(lease)
             if final is None or lease in self._written:
                 complete.append(lease)

@@ -47,7 +47,7 @@ export class TaskAttempts {
     const attempt = queued.task.attempt!;
     queued.queue.started(queued, attempt);
     queued.stream = attempt.stream;
-    queued.resultStreams = 0;
+    queued.resultStreams = undefined;
     this.#setLease(queued, this.#host.clock.servedMs() + leaseMs);
   }
 
@@ -131,10 +131,14 @@ export class TaskAttempts {
       if (progress !== undefined) this.#progress(queued, progress);
     }
     if (end !== undefined) this.#end(queued, end);
-    else if (beginsResult === true && ++queued.resultStreams > BROKEN_DELIVERIES_MAX) {
-      const error = `it has run, but the connection to ${queued.task.attempt!.program} broke ${BROKEN_DELIVERIES_MAX} times before its result had arrived`;
-      this.#end(queued, { kind: "interrupted", error });
-    }
+    else if (beginsResult === true) this.#resultBegun(queued, stream);
+  }
+
+  #resultBegun(queued: QueuedTask, stream: number): void {
+    if ((queued.resultStreams ??= new Set()).add(stream).size <= BROKEN_DELIVERIES_MAX) return;
+    const streams = `${BROKEN_DELIVERIES_MAX} streams of the program ${queued.task.attempt!.program}`;
+    const error = `it has run, but ${streams} have ended before its result had arrived`;
+    this.#end(queued, { kind: "interrupted", error });
   }
 
   #progress(queued: QueuedTask, { contentType, content }: TaskContent): void {

@@ -13,8 +13,8 @@ export interface QueuedTask {
   stream: number;
   /** Number of times that a broken stream has kept the task from its program, under this owner. */
   brokenDeliveries: number;
-  /** Number of streams that have begun to bring the running attempt's result. */
-  resultStreams: number;
+  /** The streams that have begun to bring the running attempt's result. */
+  resultStreams?: Set<number> | undefined;
   /** Set while the entry that ends the attempt or the task waits for its frame. */
   isEnding: boolean;
   /** Set if that entry has the program's final report. The functions are called when it is written. */

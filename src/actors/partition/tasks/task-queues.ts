@@ -91,7 +91,7 @@ export class TaskQueues {
       (key) => new TaskQueue(key),
     );
     const live = { leaseUntilMs: 0, stream: 0, isEnding: false, onWritten: undefined };
-    const queued = { ask, task, queue, rules, brokenDeliveries: 0, resultStreams: 0, ...live };
+    const queued = { ask, task, queue, rules, brokenDeliveries: 0, ...live };
     queue.all.add(queued);
     this.byAsk.set(ask.number, queued);
     if (task.attempt === undefined) this.enqueue(queued);

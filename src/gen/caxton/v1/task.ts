@@ -1502,7 +1502,9 @@ export const TaskServiceService = {
    *   read the stream.
    * - sends a content above `piece_bytes` in pieces if the program `takes_pieces`, so that answers pass between them. Until
    *   a task is written whole, the program's heartbeats renew its lease too, and the node may take it back without notice.
-   * - fails an attempt when five streams have broken before a large input or its result had arrived.
+   * - ends an attempt when five streams have ended before its large input or its result had arrived.
+   * - stops reading while a result waits for memory. It ends the stream with OVERLOADED if too many results wait, or if they
+   *   wait for this stream's result, which is too slow.
    * - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
    * - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
    *   its rights. It takes no compression.
@@ -1527,7 +1529,7 @@ export const TaskServiceService = {
    * 7. writes a result above `piece_bytes` in pieces, from its start on each new stream, and one result after the other. A
    *    request has at most one piece, and is written only when the connection has taken the previous one, so that heartbeats
    *    and small reports pass between them. After `stop`, it writes INTERRUPTED in place of the rest. A program that drains
-   *    without an abort waits for as long as the stream on which it began to drain takes pieces.
+   *    without an abort waits for as long as the lease of that result is renewed.
    */
   serveTasks: {
     path: "/caxton.v1.TaskService/ServeTasks" as const,
@@ -1575,7 +1577,9 @@ export interface TaskServiceServer extends UntypedServiceImplementation {
    *   read the stream.
    * - sends a content above `piece_bytes` in pieces if the program `takes_pieces`, so that answers pass between them. Until
    *   a task is written whole, the program's heartbeats renew its lease too, and the node may take it back without notice.
-   * - fails an attempt when five streams have broken before a large input or its result had arrived.
+   * - ends an attempt when five streams have ended before its large input or its result had arrived.
+   * - stops reading while a result waits for memory. It ends the stream with OVERLOADED if too many results wait, or if they
+   *   wait for this stream's result, which is too slow.
    * - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
    * - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
    *   its rights. It takes no compression.
@@ -1600,7 +1604,7 @@ export interface TaskServiceServer extends UntypedServiceImplementation {
    * 7. writes a result above `piece_bytes` in pieces, from its start on each new stream, and one result after the other. A
    *    request has at most one piece, and is written only when the connection has taken the previous one, so that heartbeats
    *    and small reports pass between them. After `stop`, it writes INTERRUPTED in place of the rest. A program that drains
-   *    without an abort waits for as long as the stream on which it began to drain takes pieces.
+   *    without an abort waits for as long as the lease of that result is renewed.
    */
   serveTasks: handleBidiStreamingCall<ServeTasksRequest, ServeTasksResponse>;
   /** Lists the queues that have tasks or programs. */
@@ -1624,7 +1628,9 @@ export interface TaskServiceClient extends Client {
    *   read the stream.
    * - sends a content above `piece_bytes` in pieces if the program `takes_pieces`, so that answers pass between them. Until
    *   a task is written whole, the program's heartbeats renew its lease too, and the node may take it back without notice.
-   * - fails an attempt when five streams have broken before a large input or its result had arrived.
+   * - ends an attempt when five streams have ended before its large input or its result had arrived.
+   * - stops reading while a result waits for memory. It ends the stream with OVERLOADED if too many results wait, or if they
+   *   wait for this stream's result, which is too slow.
    * - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
    * - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
    *   its rights. It takes no compression.
@@ -1649,7 +1655,7 @@ export interface TaskServiceClient extends Client {
    * 7. writes a result above `piece_bytes` in pieces, from its start on each new stream, and one result after the other. A
    *    request has at most one piece, and is written only when the connection has taken the previous one, so that heartbeats
    *    and small reports pass between them. After `stop`, it writes INTERRUPTED in place of the rest. A program that drains
-   *    without an abort waits for as long as the stream on which it began to drain takes pieces.
+   *    without an abort waits for as long as the lease of that result is renewed.
    */
   serveTasks(): ClientDuplexStream<ServeTasksRequest, ServeTasksResponse>;
   serveTasks(options: Partial<CallOptions>): ClientDuplexStream<ServeTasksRequest, ServeTasksResponse>;

@@ -176,16 +176,12 @@ final class Leases {
       Stream.of(attempt.progress, next).filter(Objects::nonNull).forEach(request::addReports);
       bytes += bytesOf(attempt.progress) + bytesOf(next);
       attempt.progress = null;
-      attempt.isWritten = next != null && !isPiece(next);
+      attempt.isWritten = next != null && next.getKind() != TaskReportKind.TASK_REPORT_KIND_PIECE;
       if (attempt.end == null || attempt.isWritten) {
         each.remove();
       }
     }
     return request.build();
-  }
-
-  static boolean isPiece(TaskReport report) {
-    return report.getKind() == TaskReportKind.TASK_REPORT_KIND_PIECE;
   }
 
   private static int bytesOf(TaskReport report) {

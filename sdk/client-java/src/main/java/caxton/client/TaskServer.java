@@ -268,9 +268,6 @@ public final class TaskServer implements AutoCloseable {
     private long heartbeatNs = heardNs;
     private boolean isHalfClosed;
 
-    /** Whether a written piece prolongs a stop. Later streams don't, because each may break. */
-    private boolean prolongsStop;
-
     TaskStream(Call call, Node node) {
       this.call = call;
       this.node = node;
@@ -283,7 +280,6 @@ public final class TaskServer implements AutoCloseable {
           return CompletableFuture.completedFuture(null);
         }
         stream = this;
-        prolongsStop = !isDraining;
         attempt.start(this, Connection.headersOf(call.token()));
         attempt.request(Integer.MAX_VALUE);
         attempt.sendMessage(renewal().mergeFrom(offer).setStream(++streams).build());
@@ -305,12 +301,7 @@ public final class TaskServer implements AutoCloseable {
     /** Writes the due reports, as far as the connection takes them. */
     void write() {
       while (!isHalfClosed && terms != null && leases.hasReports() && attempt.isReady()) {
-        ServeTasksRequest request = leases.takeReports(pieces, terms.getPieceBytes());
-        boolean hasPiece = request.getReportsList().stream().anyMatch(Leases::isPiece);
-        if (hasPiece && prolongsStop && !isAborting) {
-          busyNs = System.nanoTime();
-        }
-        attempt.sendMessage(request);
+        attempt.sendMessage(leases.takeReports(pieces, terms.getPieceBytes()));
       }
       // After done, the node would repeat the tasks of a closed client, as if they had not begun.
       if (!isHalfClosed && isDraining && leases.isEmpty()) {
@@ -363,8 +354,9 @@ public final class TaskServer implements AutoCloseable {
           admitted.complete(null);
         }
         long late = leases.answered(response, offer.getLeaseMs() == 0 ? BROKEN_LEASE : lease);
-        // A stop waits for as long as its reports make progress.
-        if (response.getAcceptedCount() + response.getRefusedCount() > 0) {
+        // A stop waits for as long as its reports make progress, or a large result is on its way.
+        boolean isOnItsWay = !isAborting && pieces.isWritingOneOf(response.getRenewedList());
+        if (isOnItsWay || response.getAcceptedCount() + response.getRefusedCount() > 0) {
           busyNs = System.nanoTime();
         }
         if (late > 0) {
