@@ -10,7 +10,8 @@ import { parseTarGzip } from "nanotar";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { runCommand } from "../support/command-line.ts";
 import { digestOf, MIB, PASSER } from "../support/large-contents.ts";
-import { KitNode } from "./kit-node.ts";
+import { until } from "../support/until.ts";
+import { ANY_ROUTE, KitNode } from "./kit-node.ts";
 
 const node = new KitNode(["storage.sizeBytesMax=2147483648", "limits.memoryBytesMax=6442450944"]);
 
@@ -78,4 +79,18 @@ export async function onMessage() {
   await node.deploy("uploader", code, { attemptsMax: 1, egress: [{ host: url }], limits });
   const reply = await node.client.ask("default/uploader/a", "", { timeoutMs: 110_000 });
   expect(reply.text).toBe(String(24 * MIB));
+});
+
+test("a full storage quota refuses large asks and uploads, but no small ask", async () => {
+  const spec = { attemptsMax: 1, http: [ANY_ROUTE], quota: { storedBytesMax: MIB } };
+  await node.deploy("full", PASSER, spec);
+  const [to, body] = ["default/full/default", randomBytes(2 * MIB)];
+  const codeOf = (call: Promise<unknown>) =>
+    call.catch((error: unknown) => (error as { code: string }).code);
+  expect(await codeOf(node.client.ask(to, body, { headers: { do: "fail" } }))).toBe("AGENT_FAILED");
+  await until(async () => (await codeOf(node.client.send(to, ""))) === "STORAGE_QUOTA_EXCEEDED");
+  expect(await codeOf(node.client.ask(to, body))).toBe("STORAGE_QUOTA_EXCEEDED");
+  const response = await node.fetch("full/any", { method: "POST", body });
+  expect(await response.json()).toMatchObject({ code: "STORAGE_QUOTA_EXCEEDED" });
+  expect((await node.client.ask(to, "small")).text).toBe("done");
 });

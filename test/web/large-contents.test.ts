@@ -195,6 +195,11 @@ test.each([
   const { deadLetters } = await node.client.deadLetters.listDeadLetters(agent);
   const hasBody = deadLetters.map(({ message }) => digestOf(message!.content) === digestOf(SOME));
   expect(hasBody).toEqual([isWhole]);
+  await node.client.ask(`default/${name}/default`, "", { headers: { do: "mend" } });
+  const retry = node.client.deadLetters.retryDeadLetter({ id: deadLetters[0]!.id });
+  if (isWhole) await retry;
+  else await expect(retry).rejects.toMatchObject({ code: "DEAD_LETTER_OUTDATED" });
+  expect(await seenBy(node.client, `default/${name}/default`)).toHaveLength(isWhole ? 3 : 2);
 });
 
 test("frees the bodies that a framework keeps in cycles", async () => {

@@ -238,7 +238,7 @@ export const REQUEST_ERRORS = define({
     http: 409,
     retryable: false,
     effect: "none",
-    text: "The dead letter is of a timer or a wait that its actor no longer has.",
+    text: "The dead letter is of a timer, a wait or a request's body that its actor no longer has.",
     hint: "The dead letter stays. If its work is still needed and importTimers has not run it, begin that with an ordinary message. Then drop the dead letter.",
   },
   SCHEDULE_NOT_FOUND: {
