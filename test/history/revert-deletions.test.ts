@@ -1,9 +1,13 @@
-/** Reverts and forks that overlap with a deletion of the actor that they copy. */
+/** Reverts and forks that overlap with a deletion or a turn of the actor that they copy. */
 import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
 import { PartitionAccess } from "../../src/actors/pool/calls/partition-access.ts";
 import { AgentKernel } from "../support/agent-kernel.ts";
 
-const NOTES = `const notes = []; export function onMessage({ text }) { if (text) notes.push(text); return notes.join(); }`;
+const NOTES = `const notes = []; export function onMessage({ text }, ctx) {
+  if (text === "wait") return ctx.reply(""), ctx.event("go", { timeoutMs: 600000 }).message;
+  if (text) notes.push(text);
+  return notes.join();
+}`;
 const FIRST_TURN = { kind: "turn", turn: 1 } as const;
 const REFUSAL = { code: "ACTOR_CHANGED", message: expect.stringContaining("deletion") as string };
 let node: AgentKernel;
@@ -96,4 +100,10 @@ test("a revert is not hindered by deletions of other actors, or by an earlier on
   beforeWrite(() => remove("other"));
   await revert("kept");
   expect(await node.ask("notes/kept")).toBe("a");
+});
+
+test("a revert counts the work that is open at its write", async () => {
+  await write("busy", "a", "b");
+  beforeWrite(() => write("busy", "wait"));
+  expect(await revert("busy")).toMatchObject({ openHandlers: 1, openAsks: 1 });
 });

@@ -51,6 +51,13 @@ interface Prepared {
   readonly request: ReplaceRequest;
 }
 
+interface Written {
+  /** Undefined if the actor has changed. */
+  readonly turn: number | undefined;
+  /** The work that was open at the write. It may differ from the work that was open before the copy. */
+  readonly ended?: Pick<ReplacedActor, "openHandlers" | "openAsks">;
+}
+
 export class RevertAdmin implements ReplacementOperations {
   readonly #ports: RevertAdminPorts;
 
@@ -82,9 +89,13 @@ export class RevertAdmin implements ReplacementOperations {
     const range = { address, turn: copied.turn, newestTurn: ifTurn ?? seen.turns };
     let taken = await inspector.first("takenBack", range);
     let turn: number | undefined = seen.turns + 1;
+    let open: Written["ended"];
     if (!isAsExpected) turn = await this.#findDuplicate(request, ifTurn);
     else if (!dryRun)
-      turn = await this.#write({ ...request, allowsNewTurns: ifTurn === undefined });
+      ({ turn, ended: open } = await this.#write({
+        ...request,
+        allowsNewTurns: ifTurn === undefined,
+      }));
     if (turn === undefined || (ifTurn !== undefined && turn !== ifTurn + 1)) {
       if (await prepared.isSourceDeleted()) throw deletedMeanwhile(request.origin);
       const { turns } = await actors.get(plain);
@@ -94,7 +105,7 @@ export class RevertAdmin implements ReplacementOperations {
     if (turn - 1 !== range.newestTurn) {
       taken = await inspector.first("takenBack", { ...range, newestTurn: turn - 1 });
     }
-    const { openHandlers, openAsks } = seen;
+    const { openHandlers, openAsks } = open ?? seen;
     const actor = await actors.get(plain);
     return { actor, copied, duplicate: !isAsExpected, ...taken, openHandlers, openAsks };
   }
@@ -110,7 +121,7 @@ export class RevertAdmin implements ReplacementOperations {
     );
     const isQuarantined = copied.timers > 0 && !release;
     let turn: number | undefined;
-    if (!seen.exists) turn = await this.#write({ ...request, isQuarantined });
+    if (!seen.exists) ({ turn } = await this.#write({ ...request, isQuarantined }));
     else if (seen.turns === 1) turn = await this.#findDuplicate(request, 0);
     if (!seen.exists && turn !== undefined && (await isSourceDeleted())) {
       await this.#ports.erasure.deleteActor(forked);
@@ -184,12 +195,12 @@ export class RevertAdmin implements ReplacementOperations {
   }
 
   /** Returns the turn number of the revert or fork, or undefined if the actor has changed. */
-  async #write(request: ReplaceRequest): Promise<number | undefined> {
+  async #write(request: ReplaceRequest): Promise<Written> {
     const outcome = await this.#ports.partitions.query(request);
     if (outcome.kind === "refused") throw new CaxtonError(outcome.code, outcome.reason);
     return outcome.kind === "done"
-      ? outcome.turn
-      : this.#findDuplicate(request, request.seen.turns);
+      ? outcome
+      : { turn: await this.#findDuplicate(request, request.seen.turns) };
   }
 
   /** Detects a retried request: returns the first turn after `turn` that applied the same revert or fork, or undefined if none is found. */

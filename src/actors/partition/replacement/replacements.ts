@@ -82,9 +82,11 @@ export interface ReplaceRequest {
   readonly copy: ActorCopy;
 }
 
+type OpenWork = Pick<ReplacedActor, "openHandlers" | "openAsks">;
+
 export type ReplaceOutcome =
-  /** `turn` is the number that the replacement has among the actor's turns. */
-  | { readonly kind: "done"; readonly turn: number }
+  /** `turn` is the number that the replacement has among the actor's turns. Nodes of earlier releases omit the work that it has `ended`. */
+  | { readonly kind: "done"; readonly turn: number; readonly ended?: OpenWork }
   /** The actor is not as the sender has seen it. The cause may be an earlier arrival of the same request. */
   | { readonly kind: "changed" }
   | ({ readonly kind: "refused" } & QuotaRefusal);
@@ -132,8 +134,7 @@ export class Replacements {
         serial: actor === undefined ? 0 : this.#serialOf(actor),
         revision: (actor?.revision ?? target).id,
         target: target.id,
-        openHandlers: actor?.handlers.size ?? 0,
-        openAsks: actor?.asks.size ?? 0,
+        ...openWorkOf(actor),
         mailboxMessages: actor?.inbox.length ?? 0,
       }
     );
@@ -236,6 +237,7 @@ export class Replacements {
   ): ReplaceOutcome {
     const { state, ports, mail, upgrades, turns, crashSuspects } = this.#host;
     const logged = { address, revision: ports.revision(copy.revision), nowMs, parts };
+    const ended = openWorkOf(state.actorByAddress(address));
     const { actor, broken } = applyReplacement(state, logged, replacement);
     this.#newest.set(actor, actor.turnsTotal);
     // Any other revert that is on its way is now refused.
@@ -251,6 +253,10 @@ export class Replacements {
     upgrades.review(actor);
     turns.wake(actor);
     crashSuspects.review();
-    return { kind: "done", turn: actor.turnsTotal };
+    return { kind: "done", turn: actor.turnsTotal, ended };
   }
+}
+
+function openWorkOf(actor: Actor | undefined): OpenWork {
+  return { openHandlers: actor?.handlers.size ?? 0, openAsks: actor?.asks.size ?? 0 };
 }
