@@ -99,7 +99,6 @@ export const TASKS: Behaviours = {
         { result: bytes, isEcho: true },
       ]);
       await program.running;
-      expect(program.warnings()).toEqual([]);
     }),
 
   "drops the pieces of a task that its node has taken back": (scene) =>

@@ -143,6 +143,38 @@ describe("an app of Hono", () => {
     await until(async () => (await (await node.fetch("hono/later")).text()) === "done");
   });
 
+  test.each([
+    ["durable", 1],
+    ["ephemeral", 0],
+  ])(
+    "reports the failed work of waitUntil, and keeps the variables: %s",
+    async (durability, letters) => {
+      const code = `
+      let failures = 0;
+      export default {
+        fetch({ method }, ctx, execution) {
+          const fail = () => { failures++; throw new Error("no paper"); };
+          if (method === "POST") execution.waitUntil(ctx.sleep(1).then(fail));
+          return new Response(String(failures));
+        },
+      };`;
+      const agent = `${durability}-later`;
+      await node.deploy(agent, code, { http: [ANY_ROUTE], durability, attemptsMax: 1 });
+      await node.fetch(`${agent}/`, { method: "POST" });
+      const reported = /waitUntil has failed.*no paper|Unhandled rejection.*no paper/s;
+      await until(() =>
+        node.server
+          .log()
+          .some(
+            (line) => JSON.stringify(line).includes(agent) && reported.test(JSON.stringify(line)),
+          ),
+      );
+      const list = () => node.client.deadLetters.listDeadLetters({ namespace: "default", agent });
+      await until(async () => (await list()).deadLetters.length === letters);
+      expect(await (await node.fetch(`${agent}/`)).text()).toBe("1");
+    },
+  );
+
   test("refuses a message that is no request", async () => {
     await expect(node.client.ask("default/hono", "hello")).rejects.toMatchObject({
       code: "AGENT_REFUSED",

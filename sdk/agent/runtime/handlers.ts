@@ -230,7 +230,8 @@ function concludeCancelled(): void {
     for (const error of handler.cancellation!.takeFailures()) errors.add(error);
     const [error] = errors;
     if (isPending) conclude(handler, errors.size === 0 ? outcome : { kind: "failed", error });
-    else if (errors.size > 0 && handler.outcome === ENDED) leaveDeadLetter(handler, error);
+    else if (errors.size > 0 && handler.outcome === ENDED)
+      leaveDeadLetter(`a compensation of the cancelled message ${handler.message?.id}`, error);
     // The dead letter has the first error, and the log the others.
     if (handler.outcome !== FAILED) errors.delete(error);
     for (const other of errors) log.error("a compensation failed:", other);
@@ -249,13 +250,12 @@ export function forgetLate(error: unknown): void {
     if (outcome.kind === "ended") cancellation!.failures.delete(error);
 }
 
-/** The handler's message has had its answer, so a timer fails in its place. */
-function leaveDeadLetter({ message }: Handler, cause: unknown): void {
-  const text = `a compensation of the cancelled message ${message?.id} has failed after the end of its handler`;
-  const compensationFailed = (): never => {
-    throw new Error(text, { cause });
+/** Reports the failure of work whose message has had its answer. A timer fails in the message's place. */
+export function leaveDeadLetter(work: string, cause: unknown): void {
+  const workFailed = (): never => {
+    throw new Error(`${work} has failed after the end of its handler`, { cause });
   };
-  setTimer(0, false, compensationFailed, []);
+  setTimer(0, false, workFailed, []);
 }
 
 /** Returns the outcome of a cancelled handler that has thrown. */
@@ -615,9 +615,13 @@ const unhandled = new Map<unknown, { readonly reason: unknown; readonly by: read
  */
 export function rejected(promise: unknown, ...reason: unknown[]): void {
   if (reason.length === 0) unhandled.delete(promise);
-  else if (!(reason[0] instanceof HandlerEnded || reason[0] instanceof Cancellation)) {
+  else if (!isEnding(reason[0]))
     unhandled.set(promise, { reason: reason[0], by: [own, ...open.values()] });
-  }
+}
+
+/** Whether an error says only that a handler has failed or was cancelled, which is reported elsewhere. */
+export function isEnding(error: unknown): boolean {
+  return error instanceof HandlerEnded || error instanceof Cancellation;
 }
 
 function reportRejections(): void {

@@ -239,7 +239,7 @@ export const REQUEST_ERRORS = define({
     retryable: false,
     effect: "none",
     text: "The dead letter is of a timer, a wait or a request's body that its actor no longer has.",
-    hint: "The dead letter stays. If its work is still needed and importTimers has not run it, begin that with an ordinary message. Then drop the dead letter.",
+    hint: "The dead letter stays. If its work is still needed, begin that with a new message, unless importTimers has run the timer. Drop the dead letter when the work is done.",
   },
   SCHEDULE_NOT_FOUND: {
     grpc: "NOT_FOUND",

@@ -1,7 +1,7 @@
 /** Makes a program the host of a web application: a route's message becomes a Request, and a Response becomes the reply. */
 import type { Context } from "caxton";
 import { onCancel } from "../cancellation.ts";
-import type { Handler } from "../handlers.ts";
+import { type Handler, isEnding, leaveDeadLetter } from "../handlers.ts";
 import { type App, web } from "../requests.ts";
 import { OwnBytes, takeContent } from "./body.ts";
 import { Request, Response } from "./fetch.ts";
@@ -18,9 +18,6 @@ const CONNECTION_HEADERS: ReadonlySet<string> = new Set([
 ]);
 /** Origin of requests that a node of an earlier release has received. */
 const UNKNOWN_ORIGIN = "http://localhost";
-
-/** The third argument of `fetch`. Work continues after its handler anyway, and no other server could take a request. */
-const EXECUTION = { waitUntil(): void {}, passThroughOnException(): void {} };
 
 /** Controllers of the signals of requests. */
 const controllers = new WeakMap<Handler, AbortController>();
@@ -50,6 +47,19 @@ function requestOf(handler: Handler): Request {
     body: hasBody ? new OwnBytes(content as Bytes) : null,
     signal: controller?.signal ?? null,
   });
+}
+
+/** Returns the third argument of `fetch`. Work continues after its handler anyway, and no other server could take a request. */
+function executionOf({ message }: Handler, ctx: Context): object {
+  const waitUntil = (work: unknown): void => {
+    // Only durable agents are offered a stream. In an ephemeral one, the timer's failure would reset the variables.
+    if (ctx.streamId === undefined) return;
+    const what = `the work that the request ${message!.id} has passed to waitUntil`;
+    Promise.resolve(work).catch(
+      (error: unknown) => isEnding(error) || leaveDeadLetter(what, error),
+    );
+  };
+  return { waitUntil, passThroughOnException(): void {} };
 }
 
 function headOf(response: Response, handler: Handler): Head {
@@ -93,7 +103,7 @@ function checked(value: unknown, handler: Handler): unknown {
 
 web.serving = {
   fetch(app: App, handler: Handler, ctx: Context): unknown {
-    const value = app.fetch(requestOf(handler), ctx, EXECUTION);
+    const value = app.fetch(requestOf(handler), ctx, executionOf(handler, ctx));
     if (value instanceof Response) return value;
     return Promise.resolve(value).then((result) => checked(result, handler));
   },

@@ -36,7 +36,7 @@ function whyOutdated({ state, upgrades }: TurnHost, envelope: Buffer): string | 
     (flags & FLAG_CLIENT) !== 0 &&
     findHeader(envelope, 0, BODY_ID_HEADER) !== undefined
   )
-    return "it lacks the body of its request, which was sent in parts. The caller must send the request again";
+    return "it lacks the body of its request, which was sent in parts. The caller must send the request again, with a new id";
   if ((flags & FLAG_TIMER) === 0) return undefined;
   // Dead letters from earlier releases lack the flag for a lost callback, so this also checks whether the actor still has its memory.
   if (hasLostCallback(envelope) || (isScript && actor?.hasMemory !== true))
