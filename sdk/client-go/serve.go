@@ -181,11 +181,7 @@ func (q *queueServer) run(ctx context.Context, stop <-chan struct{}) error {
 		case <-q.stream.writable:
 			q.stream.isIdle = true
 		case response := <-q.stream.responses:
-			q.received(response)
-			// A stop waits for a large result that is on its way.
-			if handlers.Err() == nil && slices.Contains(response.Renewed, q.stream.pieces.writing.GetLease()) {
-				q.idleSince = time.Time{}
-			}
+			q.received(response, handlers.Err() != nil)
 			for _, item := range response.Tasks {
 				task := q.stream.pieces.join(item)
 				if task == nil {
@@ -268,7 +264,7 @@ func (q *queueServer) reopen(ctx context.Context, err error) error {
 	return nil
 }
 
-func (q *queueServer) received(response *caxtonv1.ServeTasksResponse) {
+func (q *queueServer) received(response *caxtonv1.ServeTasksResponse, isAborting bool) {
 	if response.Terms != nil {
 		q.stream.terms, q.failures = response.Terms, 0
 		if q.onReady != nil {
@@ -279,6 +275,11 @@ func (q *queueServer) received(response *caxtonv1.ServeTasksResponse) {
 	for _, lease := range response.Renewed {
 		if attempt := q.attempts[lease]; attempt != nil {
 			attempt.renewed = time.Now()
+			// A stop waits for a large result that is on its way.
+			pieceBytes := cmp.Or(int(q.stream.terms.GetPieceBytes()), math.MaxInt32)
+			if len(attempt.final.GetContent()) > pieceBytes && !isAborting {
+				q.idleSince = time.Time{}
+			}
 		}
 	}
 	for _, lease := range response.Stop {

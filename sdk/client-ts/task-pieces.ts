@@ -7,11 +7,6 @@ export class Pieces {
   #writing: TaskReport | undefined;
   #writtenBytes = 0;
 
-  /** Empty if no result is being written. */
-  get writingLease(): string {
-    return this.#writing?.lease ?? "";
-  }
-
   /** Returns the task that an item completes. */
   join(item: Task): Task | undefined {
     const pieces = this.#received[0]?.lease === item.lease ? this.#received : [];

@@ -247,9 +247,10 @@ export class QueueServer implements TaskServer {
     for (const lease of renewed) {
       const attempt = this.#attempts.get(lease);
       if (attempt !== undefined) [attempt.renewedMs, attempt.confirmedMs] = [nowMs, this.#readMs];
+      // A stop waits for a large result that is on its way.
+      const isLarge = bytesOf(attempt?.final) > (this.#terms!.pieceBytes || Infinity);
+      if (isLarge && !this.#isAborting) this.#idleMs = undefined;
     }
-    // A stop waits for a large result that is on its way.
-    if (!this.#isAborting && renewed.includes(this.#pieces.writingLease)) this.#idleMs = undefined;
     const safeMs = this.#offer.leaseMs || BROKEN_LEASE_MS;
     for (const lease of stop) {
       const attempt = this.#attempts.get(lease);

@@ -361,7 +361,7 @@ describe("a large result", () => {
     // The answer shows that the node has read the pieces.
     await programs[0]!.succeed("1-2-1-1", "");
     for (const program of programs.slice(1)) program.writePieces("1-1-1-1", 100);
-    expect((await programs[0]!.ended)?.message).toContain("has stalled");
+    expect((await programs[0]!.ended)?.message).toContain("is too slow");
     for (const program of programs.slice(1))
       expect(await program.succeed("1-1-1-1", "rest")).toBe("refused");
   });

@@ -231,7 +231,10 @@ function concludeCancelled(): void {
     const [error] = errors;
     if (isPending) conclude(handler, errors.size === 0 ? outcome : { kind: "failed", error });
     else if (errors.size > 0 && handler.outcome === ENDED)
-      leaveDeadLetter(`a compensation of the cancelled message ${handler.message?.id}`, error);
+      leaveDeadLetter(
+        `a compensation of the cancelled message ${handler.message?.id} has failed after the end of its handler`,
+        error,
+      );
     // The dead letter has the first error, and the log the others.
     if (handler.outcome !== FAILED) errors.delete(error);
     for (const other of errors) log.error("a compensation failed:", other);
@@ -251,9 +254,9 @@ export function forgetLate(error: unknown): void {
 }
 
 /** Reports the failure of work whose message has had its answer. A timer fails in the message's place. */
-export function leaveDeadLetter(work: string, cause: unknown): void {
+export function leaveDeadLetter(text: string, cause: unknown): void {
   const workFailed = (): never => {
-    throw new Error(`${work} has failed after the end of its handler`, { cause });
+    throw new Error(text, { cause });
   };
   setTimer(0, false, workFailed, []);
 }
@@ -615,13 +618,9 @@ const unhandled = new Map<unknown, { readonly reason: unknown; readonly by: read
  */
 export function rejected(promise: unknown, ...reason: unknown[]): void {
   if (reason.length === 0) unhandled.delete(promise);
-  else if (!isEnding(reason[0]))
+  else if (!(reason[0] instanceof HandlerEnded || reason[0] instanceof Cancellation)) {
     unhandled.set(promise, { reason: reason[0], by: [own, ...open.values()] });
-}
-
-/** Whether an error says only that a handler has failed or was cancelled, which is reported elsewhere. */
-export function isEnding(error: unknown): boolean {
-  return error instanceof HandlerEnded || error instanceof Cancellation;
+  }
 }
 
 function reportRejections(): void {

@@ -43,7 +43,7 @@ type TaskServiceClient interface {
 	//   read the stream.
 	// - sends a content above `piece_bytes` in pieces if the program `takes_pieces`, so that answers pass between them. Until
 	//   a task is written whole, the program's heartbeats renew its lease too, and the node may take it back without notice.
-	// - ends an attempt when five streams have ended before its large input or its result had arrived.
+	// - ends an attempt when five streams have broken before its large input or its result had arrived.
 	// - stops reading while a result waits for memory. It ends the stream with OVERLOADED if too many results wait, or if they
 	//   wait for this stream's result, which is too slow.
 	// - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
@@ -138,7 +138,7 @@ type TaskServiceServer interface {
 	//   read the stream.
 	// - sends a content above `piece_bytes` in pieces if the program `takes_pieces`, so that answers pass between them. Until
 	//   a task is written whole, the program's heartbeats renew its lease too, and the node may take it back without notice.
-	// - ends an attempt when five streams have ended before its large input or its result had arrived.
+	// - ends an attempt when five streams have broken before its large input or its result had arrived.
 	// - stops reading while a result waits for memory. It ends the stream with OVERLOADED if too many results wait, or if they
 	//   wait for this stream's result, which is too slow.
 	// - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.

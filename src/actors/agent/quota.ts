@@ -22,7 +22,7 @@ export const quotaSchema = z.strictObject({
   actorsMax: bound(1, "Number of actors. A message that would create one more is refused."),
   storedBytesMax: bound(
     1,
-    "Snapshots, key-value state, mailboxes and dead letters. Over the quota, clients' sends are refused, and turns that store more may fail.",
+    "Snapshots, key-value state, mailboxes and dead letters. Over the quota, clients' sends and large asks are refused, and turns that store more may fail.",
   ),
   messagesPerSecond: bound(1, "Messages from clients in a second. Further ones are refused."),
 });

@@ -134,7 +134,10 @@ export class TaskStream implements ProgramEvents, ResultHolder {
         this.#finish(session, this.#results.complete(report));
       // The node can make a result wait only between requests.
       else if (++pieces > 1) throw refusal({ at: "reports", message: "have more than one piece" });
-      else if (this.#results.add(report)) session.resultBegun(report.lease);
+      else if (this.#results.add(report)) {
+        this.#lateMs = 0;
+        session.resultBegun(report.lease);
+      }
     }
     if (pieces > 0) this.#lateMs = Math.max(0, this.#lateMs - PIECE_MS);
     if (done) this.#end("done", undefined);
@@ -147,7 +150,7 @@ export class TaskStream implements ProgramEvents, ResultHolder {
     else if (!this.#ports.space.isAwaited(this)) this.#lateMs = 0;
     else this.#lateMs += session.heartbeatMs;
     if (this.#lateMs > LATE_HEARTBEATS * session.heartbeatMs)
-      this.#refuse(overloaded("The result has stalled, and other results need its space."));
+      this.#refuse(overloaded("The result is too slow, and other results need its space."));
   }
 
   #finish(session: ProgramSession, report: TaskReport): void {

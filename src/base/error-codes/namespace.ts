@@ -52,7 +52,7 @@ export const NAMESPACE_ERRORS = define({
     retryable: false,
     effect: "never",
     text: "The agent or its namespace stores as much as its quota allows, or the partition as much as a checkpoint may have.",
-    hint: "Delete state with an ask, drop dead letters, reset actors, or raise spec.quota.storedBytesMax or snapshots.checkpointBytesMax. See docs/operate/quotas.md.",
+    hint: "Delete state with a small ask, drop dead letters, reset actors, or raise spec.quota.storedBytesMax or snapshots.checkpointBytesMax. See docs/operate/quotas.md.",
   },
   CALLER_NOT_ALLOWED: {
     grpc: "PERMISSION_DENIED",

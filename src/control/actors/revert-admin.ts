@@ -89,10 +89,10 @@ export class RevertAdmin implements ReplacementOperations {
     const range = { address, turn: copied.turn, newestTurn: ifTurn ?? seen.turns };
     let taken = await inspector.first("takenBack", range);
     let turn: number | undefined = seen.turns + 1;
-    let open: Written["ended"];
+    let ended: Written["ended"];
     if (!isAsExpected) turn = await this.#findDuplicate(request, ifTurn);
     else if (!dryRun)
-      ({ turn, ended: open } = await this.#write({
+      ({ turn, ended } = await this.#write({
         ...request,
         allowsNewTurns: ifTurn === undefined,
       }));
@@ -105,7 +105,7 @@ export class RevertAdmin implements ReplacementOperations {
     if (turn - 1 !== range.newestTurn) {
       taken = await inspector.first("takenBack", { ...range, newestTurn: turn - 1 });
     }
-    const { openHandlers, openAsks } = open ?? seen;
+    const { openHandlers, openAsks } = ended ?? seen;
     const actor = await actors.get(plain);
     return { actor, copied, duplicate: !isAsExpected, ...taken, openHandlers, openAsks };
   }
@@ -194,7 +194,6 @@ export class RevertAdmin implements ReplacementOperations {
     };
   }
 
-  /** Returns the turn number of the revert or fork, or undefined if the actor has changed. */
   async #write(request: ReplaceRequest): Promise<Written> {
     const outcome = await this.#ports.partitions.query(request);
     if (outcome.kind === "refused") throw new CaxtonError(outcome.code, outcome.reason);

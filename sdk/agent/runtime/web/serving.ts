@@ -1,7 +1,9 @@
 /** Makes a program the host of a web application: a route's message becomes a Request, and a Response becomes the reply. */
 import type { Context } from "caxton";
+import { CANCELLED_CODE } from "../ask-error.ts";
 import { onCancel } from "../cancellation.ts";
-import { type Handler, isEnding, leaveDeadLetter } from "../handlers.ts";
+import { type Handler, leaveDeadLetter } from "../handlers.ts";
+import { wrapsCode } from "../interrupted.ts";
 import { type App, web } from "../requests.ts";
 import { OwnBytes, takeContent } from "./body.ts";
 import { Request, Response } from "./fetch.ts";
@@ -50,14 +52,20 @@ function requestOf(handler: Handler): Request {
 }
 
 /** Returns the third argument of `fetch`. Work continues after its handler anyway, and no other server could take a request. */
-function executionOf({ message }: Handler, ctx: Context): object {
+function executionOf(handler: Handler, ctx: Context): object {
+  const report = (error: unknown): void => {
+    const { outcome, cancellation, message } = handler;
+    // A failed handler has its own dead letter.
+    if (outcome.kind === "ended" && outcome.hasFailed) return;
+    if (cancellation !== undefined && wrapsCode(error, CANCELLED_CODE)) return;
+    leaveDeadLetter(
+      `the work that the request ${message!.id} has passed to waitUntil has failed`,
+      error,
+    );
+  };
   const waitUntil = (work: unknown): void => {
     // Only durable agents are offered a stream. In an ephemeral one, the timer's failure would reset the variables.
-    if (ctx.streamId === undefined) return;
-    const what = `the work that the request ${message!.id} has passed to waitUntil`;
-    Promise.resolve(work).catch(
-      (error: unknown) => isEnding(error) || leaveDeadLetter(what, error),
-    );
+    if (ctx.streamId !== undefined) Promise.resolve(work).catch(report);
   };
   return { waitUntil, passThroughOnException(): void {} };
 }

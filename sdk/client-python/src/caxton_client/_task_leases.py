@@ -108,9 +108,9 @@ class Leases:
         for lease in response.renewed:
             if attempt := self.attempts.get(lease):
                 attempt.renewed = now
-        # A stop waits for a large result that is on its way.
-        if not self.is_aborting and self.pieces.writing_lease in response.renewed:
-            self._idle = math.inf
+                # A stop waits for a large result that is on its way.
+                if self.terms and 0 < self.terms.piece_bytes < attempt.result_bytes and not self.is_aborting:
+                    self._idle = math.inf
         safe = self._offer.lease_ms / 1000 or BROKEN_LEASE
         for lease in response.stop:
             if attempt := self.attempts.get(lease):

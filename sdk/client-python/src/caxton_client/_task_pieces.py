@@ -11,11 +11,6 @@ class Pieces:
         self._writing: TaskReport | None = None
         self._rest = memoryview(b"")
 
-    @property
-    def writing_lease(self) -> str:
-        """Empty if no result is being written."""
-        return self._writing.lease if self._writing else ""
-
     def join(self, item: Task) -> Task | None:
         """Returns the task that an item completes."""
         pieces = self._received if self._received and self._received[0].lease == item.lease else []

@@ -101,10 +101,10 @@ export function refusalOf(
   // The end of a socket is exempt from the storage quota: it frees data, and there is at most one for each socket that was accepted.
   const mayGrow = isSend && !isSocketEnd(event);
   // Other asks pass the quota, so that a client can have an actor delete data.
-  const isStored = mayGrow || bytes > SMALL_MESSAGE_BYTES_MAX;
+  const needsQuota = mayGrow || bytes > SMALL_MESSAGE_BYTES_MAX;
   const overQuota =
     (actor ? undefined : newActorRefusal(share, state)) ??
-    (isStored ? sendRefusal(share, state) : undefined);
+    (needsQuota ? sendRefusal(share, state) : undefined);
   if (overQuota !== undefined) return overQuota;
   if (actor !== undefined && actor.inbox.length >= limits.mailboxMessagesMax) {
     const count = String(actor.inbox.length);

@@ -141,6 +141,10 @@ final class Leases {
     return late;
   }
 
+  boolean hasLargeResult(List<String> leases, int pieceBytes) {
+    return pieceBytes > 0 && known(leases).anyMatch(attempt -> bytesOf(attempt.end) > pieceBytes);
+  }
+
   void keep(TaskReport report) {
     Attempt attempt = attempts.get(report.getLease());
     if (attempt == null || attempt.end != null) {

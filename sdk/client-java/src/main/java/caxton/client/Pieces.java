@@ -3,7 +3,6 @@ package caxton.client;
 import caxton.v1.TaskReport;
 import caxton.v1.TaskReportKind;
 import com.google.protobuf.ByteString;
-import java.util.List;
 
 /**
  * Joins the pieces of inputs, and cuts results into pieces. Each stream of ServeTasks has its own.
@@ -18,10 +17,6 @@ final class Pieces {
   private String writtenLease;
 
   private int writtenBytes;
-
-  boolean isWritingOneOf(List<String> leases) {
-    return writtenBytes > 0 && leases.contains(writtenLease);
-  }
 
   /** Returns the task that an item completes, or null. */
   caxton.v1.Task join(caxton.v1.Task item) {

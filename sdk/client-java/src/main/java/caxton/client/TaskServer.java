@@ -355,7 +355,8 @@ public final class TaskServer implements AutoCloseable {
         }
         long late = leases.answered(response, offer.getLeaseMs() == 0 ? BROKEN_LEASE : lease);
         // A stop waits for as long as its reports make progress, or a large result is on its way.
-        boolean isOnItsWay = !isAborting && pieces.isWritingOneOf(response.getRenewedList());
+        boolean isOnItsWay =
+            !isAborting && leases.hasLargeResult(response.getRenewedList(), terms.getPieceBytes());
         if (isOnItsWay || response.getAcceptedCount() + response.getRefusedCount() > 0) {
           busyNs = System.nanoTime();
         }
