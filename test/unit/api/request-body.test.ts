@@ -3,7 +3,7 @@ import { PassThrough } from "node:stream";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { Receiving } from "../../../src/api/http/receiving.ts";
 import { receive } from "../../../src/api/rest/request-body.ts";
-import type { LiveConfig } from "../../../src/base/config/live-config.ts";
+import { LiveConfig } from "../../../src/base/config/live-config.ts";
 import { MIB } from "../../../src/base/quantities/units.ts";
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] }));
@@ -12,7 +12,7 @@ afterEach(() => void vi.useRealTimers());
 /** Sends ten chunks of this size, 50 s apart. */
 async function upload(bytes: number): Promise<Buffer> {
   const request = Object.assign(new PassThrough(), { headers: {} });
-  const config = { current: { limits: { receivingBytesMax: 64 * MIB } } } as LiveConfig;
+  const config = new LiveConfig({});
   const body = receive(request as unknown as IncomingMessage, new Receiving(config), () => {});
   body.catch(() => undefined);
   for (let count = 0; count < 10; count++) {
