@@ -110,6 +110,8 @@ export const SINCE = {
   timedCallKeys: 12,
   /** A retried dead letter that is cancelled while it waits becomes a dead letter again. */
   cancelledRetries: 12,
+  /** A handler that fails after its reply leaves a dead letter whatever the code, because its sender gets no failure. */
+  lettersAfterReplies: 12,
 } as const;
 
 export type ClusterFeature = keyof typeof SINCE;

@@ -197,6 +197,14 @@ describe("an app of FastAPI", () => {
     await until(async () => (await stateOf("mail")).includes("delivered"));
   });
 
+  test("leaves a dead letter if a background task fails, and keeps its effects", async () => {
+    expect((await shop("/parcels", { method: "POST" })).status).toBe(202);
+    await until(async () =>
+      (await server.command("dead-letter", "list", "--output", "json")).includes("'parcel'"),
+    );
+    expect(await stateOf("parcel")).toContain("lost");
+  });
+
   test("logs an exception and answers 500, but lets a TerminalError reject the request", async () => {
     const wrong = await shop("/wrong");
     expect([wrong.status, await wrong.text()]).toEqual([500, "Internal Server Error"]);

@@ -175,6 +175,39 @@ describe("an app of Hono", () => {
     },
   );
 
+  test.each([
+    ["refusal", 'throw new TerminalError("unreadable")', "AGENT_REFUSED", "0"],
+    ["page", 'return new Response("", { status: 500 })', "AGENT_FAILED", "1"],
+  ])(
+    "a %s after an early response leaves the request as a dead letter",
+    async (name, end, code, ends) => {
+      const source = `
+      import { TerminalError } from "caxton";
+      let ends = 0;
+      export default {
+        async fetch({ method }, ctx) {
+          if (method === "GET") return new Response(String(ends));
+          ctx.reply(new Response("", { status: 202 }));
+          await ctx.sleep(1);
+          ends++;
+          ${end};
+        },
+      };`;
+      const agent = `early-${name}`;
+      await node.deploy(agent, source);
+      expect((await node.fetch(`${agent}/`, { method: "POST", body: "scan" })).status).toBe(202);
+      expect(await (await node.fetch(`${agent}/`)).text()).toBe(ends);
+      await node.crash();
+      const { deadLetters } = await node.client.deadLetters.listDeadLetters({
+        namespace: "default",
+        agent,
+      });
+      expect(deadLetters.map((each) => [each.code, String(each.message!.content)])).toEqual([
+        [code, "scan"],
+      ]);
+    },
+  );
+
   test("refuses a message that is no request", async () => {
     await expect(node.client.ask("default/hono", "hello")).rejects.toMatchObject({
       code: "AGENT_REFUSED",

@@ -5,6 +5,7 @@ import { onCancel } from "../cancellation.ts";
 import { type Handler, leaveDeadLetter } from "../handlers.ts";
 import { wrapsCode } from "../interrupted.ts";
 import { type App, web } from "../requests.ts";
+import { sleep } from "../waits.ts";
 import { OwnBytes, takeContent } from "./body.ts";
 import { Request, Response } from "./fetch.ts";
 import { Headers, valuesOf } from "./headers.ts";
@@ -64,8 +65,7 @@ function executionOf(handler: Handler, ctx: Context): object {
     );
   };
   const waitUntil = (work: unknown): void => {
-    // Only durable agents are offered a stream. In an ephemeral one, the timer's failure would reset the variables.
-    if (ctx.streamId !== undefined) Promise.resolve(work).catch(report);
+    if (isDurable(ctx)) Promise.resolve(work).catch(report);
   };
   return { waitUntil, passThroughOnException(): void {} };
 }
@@ -101,19 +101,35 @@ function withBase(location: string, { message }: Handler): string {
   return isOwn && !hasBase ? start + base + path : location;
 }
 
-function checked(value: unknown, handler: Handler): unknown {
+function checked(value: unknown, handler: Handler, ctx: Context): unknown {
+  const hasAnswered = handler.replied || handler.sending !== undefined;
   // Frameworks such as Hono turn each error into such a status, also the cancellation and the failure of a compensation.
-  if (handler.cancellation !== undefined && value instanceof Response && value.status >= 500)
-    throw handler.cancellation.caughtByFramework;
-  if (value instanceof Response || handler.replied || handler.sending !== undefined) return value;
+  const isFailure = value instanceof Response && value.status >= 500;
+  if (isFailure && handler.cancellation !== undefined) throw handler.cancellation.caughtByFramework;
+  if (isFailure && hasAnswered && isDurable(ctx)) return failAfterAnswer(value.status, handler);
+  if (value instanceof Response || hasAnswered) return value;
   throw new TypeError(`fetch must return a Response, not ${value === null ? value : typeof value}`);
+}
+
+/** No client gets this status, so only a dead letter can report it. The failure has its own turn, which keeps the effects of the app. */
+async function failAfterAnswer(status: number, handler: Handler): Promise<never> {
+  await handler.sending;
+  await sleep(handler, 0);
+  throw new Error(
+    `the app has returned the status ${status} after its response. See its log for the error`,
+  );
+}
+
+/** Only durable agents are offered a stream. In an ephemeral one, a failed turn would reset the variables. */
+function isDurable({ streamId }: Context): boolean {
+  return streamId !== undefined;
 }
 
 web.serving = {
   fetch(app: App, handler: Handler, ctx: Context): unknown {
     const value = app.fetch(requestOf(handler), ctx, executionOf(handler, ctx));
-    if (value instanceof Response) return value;
-    return Promise.resolve(value).then((result) => checked(result, handler));
+    if (value instanceof Response) return checked(value, handler, ctx);
+    return Promise.resolve(value).then((result) => checked(result, handler, ctx));
   },
 
   respond(handler: Handler, value: unknown): Promise<void> | undefined {

@@ -627,11 +627,11 @@ export class PartitionState {
     this.completeClient(rootOf(message), { kind: "failure", code, reason });
   }
 
-  /** Stores the dead letter, unless the failure is only reported to the sender of the ask. */
-  keepDeadLetter(record: DeadLetterRecord, senderWaits: boolean): void {
+  /** Stores the dead letter, unless the failure is only reported to the sender of the ask. A failure after the reply `isUnreported`. */
+  keepDeadLetter(record: DeadLetterRecord, senderWaits: boolean, isUnreported = false): void {
     // An outside event may already have a dead letter (see unhandled-events.ts). Keeps that one, with its original reason.
     if (this.deadLetters.get(record.seq) !== undefined) return;
-    if (!isAnsweredOnly(record.code, senderWaits)) this.deadLetters.add(record);
+    if (isUnreported || !isAnsweredOnly(record.code, senderWaits)) this.deadLetters.add(record);
   }
 
   /** Completes a client's ask with a reply or a failure. Does nothing if the message is not an ask from a client. */

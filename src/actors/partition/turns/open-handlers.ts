@@ -104,7 +104,8 @@ export function failHandler(
   // With `quotaKeepsWork`, an ask that fails on a quota gets a dead letter too: earlier turns took effect, and its sender may have a reply or a timeout.
   const isAnswered = isAwaited(root.flags) && !supports(state.clusterVersion, "quotaKeepsWork");
   const record = envelope && { ...root, envelope, code, reason, attempts, atMs };
-  if (record) state.keepDeadLetter(record, isAnswered);
+  const isUnreported = replied && supports(state.clusterVersion, "lettersAfterReplies");
+  if (record) state.keepDeadLetter(record, isAnswered, isUnreported);
   if (replied) return undefined;
   // The turn that has failed its own handler ends it once more.
   handler.replied = true;

@@ -100,6 +100,16 @@ async def send_mail(ctx, sent):
     ctx.state.put("mail", (await sent).text)
 
 
+def lose_parcel(ctx):
+    ctx.state.put("parcel", "lost")
+    raise KeyError("parcel")
+
+
+@app.post("/parcels", status_code=202)
+async def parcel(tasks: BackgroundTasks, ctx: Ctx):
+    tasks.add_task(lose_parcel, ctx)
+
+
 @app.post("/mails", status_code=202)
 async def mail(tasks: BackgroundTasks, ctx: Ctx):
     sent = ctx.event("sent", timeout=600)

@@ -15,7 +15,7 @@ from ..failure import REFUSED, how_failed
 from ..message import Message
 from ..upgrade.startup import record, steps
 from .entry import is_request
-from .sender import Sender
+from .sender import Sender, next_turn
 
 Event = dict[str, Any]
 App = Callable[[Event, Callable[[], Awaitable[Event]], Callable[[Event], Awaitable[None]]], Awaitable[None]]
@@ -99,6 +99,8 @@ class _Exchange:
         self._unread: memoryview | None = memoryview(message.content)
         self._handler = ctx._handler
         self._sender = Sender(ctx._handler)
+        # Only durable agents are offered a stream. In an ephemeral one, a failed turn would reset the variables.
+        self._is_durable = ctx.stream_id is not None
 
     async def run(self, app: App, scope: Event) -> None:
         sender = self._sender
@@ -112,7 +114,10 @@ class _Exchange:
                 must_fail = is_rejection or self._handler.is_cancelled or isinstance(error, MemoryError)
                 if not sender.ended.is_set() or must_fail:
                     raise
-                # The application has answered, with its page for errors or before a background task has failed.
+                if self._is_durable and (sender.status or 0) < _SERVER_ERROR:
+                    # A background task has failed, which only a dead letter can report. The response's turn is kept.
+                    await next_turn()
+                    raise
                 _log.error("%s %s has raised an exception", scope["method"], scope["raw_path"].decode(), exc_info=error)
             if self._handler.is_cancelled and (sender.status or 0) >= _SERVER_ERROR:
                 raise RuntimeError(f"the app has answered with the status {sender.status}")

@@ -54,7 +54,7 @@ class _Turn:
 _turn = _Turn()
 
 
-async def _next_turn() -> None:
+async def next_turn() -> None:
     # asyncio.sleep(0) sets no timer, and stays in the turn.
     await asyncio.sleep(1e-9)
 
@@ -95,7 +95,7 @@ class Sender:
                 self.flush()
                 self._stop()
                 # A failed turn is undone with its parts, and repeated if it has read the clock. The next one does neither.
-                await _next_turn()
+                await next_turn()
             raise
         self.end()
 
@@ -126,7 +126,7 @@ class Sender:
         rest = memoryview(chunk)
         while rest:
             while (space := _turn.space(self._turn_bytes_max)) <= 0:
-                await _next_turn()
+                await next_turn()
             piece, rest = rest[:space], rest[space:]
             self._buffer += piece
             _turn.add(self, len(piece))
