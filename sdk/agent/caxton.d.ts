@@ -84,8 +84,8 @@ declare module "caxton" {
   }
 
   /**
-   * Error that a handler throws to reject its message for good. The message is not retried and does not become a dead
-   * letter. A sender that waits for a reply gets AGENT_REFUSED with the text of the error. The effects of the current
+   * Error that a handler throws to reject its message for good. The message is not retried, and becomes a dead letter
+   * only if the handler has replied in an earlier turn. A sender that waits for a reply gets AGENT_REFUSED with the text of the error. The effects of the current
    * turn are undone.
    */
   export class TerminalError extends Error {

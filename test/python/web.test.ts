@@ -24,6 +24,8 @@ const textOf = async (response: Promise<Response>): Promise<string> => (await re
 const sha256 = (bytes: Uint8Array): string => createHash("sha256").update(bytes).digest("hex");
 const stateOf = (key: string): Promise<string> =>
   server.command("state", "get", "default/shop/default", key).catch(() => "");
+const deadLetters = (): Promise<string> =>
+  server.command("dead-letter", "list", "--output", "json");
 const settle = (path: string, body: string): Promise<Response> =>
   fetch(server.origin + path, { method: "POST", body });
 const putItem = (id: string, item: unknown): Promise<Response> =>
@@ -199,10 +201,16 @@ describe("an app of FastAPI", () => {
 
   test("leaves a dead letter if a background task fails, and keeps its effects", async () => {
     expect((await shop("/parcels", { method: "POST" })).status).toBe(202);
-    await until(async () =>
-      (await server.command("dead-letter", "list", "--output", "json")).includes("'parcel'"),
-    );
+    await until(async () => (await deadLetters()).includes("'parcel'"));
     expect(await stateOf("parcel")).toContain("lost");
+  });
+
+  test.each([
+    ["raises", "'stamp'"],
+    ["answers", "status 507 after ctx.reply"],
+  ])("leaves a dead letter if it %s an error after an early reply", async (end, reason) => {
+    expect(await textOf(shop(`/letters/${end}`, { method: "POST" }))).toBe("accepted");
+    await until(async () => (await deadLetters()).includes(reason));
   });
 
   test("logs an exception and answers 500, but lets a TerminalError reject the request", async () => {

@@ -134,7 +134,7 @@ export const AGENT_ERRORS = define({
     retryable: false,
     isFinal: true,
     text: "The agent failed on this message.",
-    hint: "Fix the agent, or raise a limit that the error names, and deploy it; its log shows every attempt. If this was a request to a route, send it again. Only for other messages, use 'caxton dead-letter retry'.",
+    hint: "Fix the agent, or raise a limit that the error names, and deploy it; its log shows every attempt. If this was a request to a route, send it again. For other messages, and for a request that had its response, use 'caxton dead-letter retry'.",
   },
   AGENT_REFUSED: {
     grpc: "ABORTED",
@@ -142,7 +142,7 @@ export const AGENT_ERRORS = define({
     retryable: false,
     isFinal: true,
     text: "The agent refused the message permanently.",
-    hint: "Correct what the reason names and send a new message: this one is neither retried nor kept.",
+    hint: "Correct what the reason names and send a new message: this one is not retried, and is kept only if its handler had replied.",
   },
   AGENT_SUSPENDED: {
     grpc: "FAILED_PRECONDITION",

@@ -112,7 +112,7 @@ export class ResponseSender {
       if (this.#hasHead && this.#handler.cancellation !== undefined) {
         const options = { performative: PART, headers: { "http-stream-cancelled": "yes" } };
         write(this.#handler, draftOf("", INFORM, options));
-      } else if (this.#hasHead) await this.#nextTurn();
+      } else if (this.#hasHead) await nextTurn(this.#handler);
       throw ending.error;
     }
     if (!this.#hasHead) this.#reply(joined(this.#chunks), this.#head);
@@ -165,13 +165,7 @@ export class ResponseSender {
 
   #pause(): Promise<void> {
     atTurnEnd.add(this.#endTurn);
-    return this.#nextTurn();
-  }
-
-  #nextTurn(): Promise<void> {
-    return new Promise((resolve, reject) => {
-      waitTimer(this.#handler, 0, false, (error) => (error ? reject(error) : resolve()));
-    });
+    return nextTurn(this.#handler);
   }
 
   readonly #endTurn = (): void => {
@@ -226,4 +220,11 @@ export class ResponseSender {
   #reply(content: string | Uint8Array, head: Partial<Head>): void {
     reply(this.#handler, draftOf(content, INFORM, head));
   }
+}
+
+/** Resolves in a later turn of the handler, also if its message is cancelled meanwhile. */
+export function nextTurn(handler: Handler): Promise<void> {
+  return new Promise((resolve, reject) => {
+    waitTimer(handler, 0, false, (error) => (error ? reject(error) : resolve()));
+  });
 }

@@ -2,15 +2,14 @@
 import type { Context } from "caxton";
 import { CANCELLED_CODE } from "../ask-error.ts";
 import { onCancel } from "../cancellation.ts";
-import { type Handler, leaveDeadLetter } from "../handlers.ts";
+import { type Handler, HandlerEnded, leaveDeadLetter } from "../handlers.ts";
 import { wrapsCode } from "../interrupted.ts";
 import { type App, web } from "../requests.ts";
-import { sleep } from "../waits.ts";
 import { OwnBytes, takeContent } from "./body.ts";
 import { Request, Response } from "./fetch.ts";
 import { Headers, valuesOf } from "./headers.ts";
 import type { Bytes } from "./http-call.ts";
-import { type Head, ResponseSender } from "./response-sender.ts";
+import { type Head, nextTurn, ResponseSender } from "./response-sender.ts";
 
 /** Prefix of the headers by which the node and the kit talk to each other. */
 const OWN = "http-";
@@ -56,8 +55,8 @@ function requestOf(handler: Handler): Request {
 function executionOf(handler: Handler, ctx: Context): object {
   const report = (error: unknown): void => {
     const { outcome, cancellation, message } = handler;
-    // A failed handler has its own dead letter.
-    if (outcome.kind === "ended" && outcome.hasFailed) return;
+    // The failure of the handler is reported already.
+    if (outcome.kind === "ended" && outcome.hasFailed && error instanceof HandlerEnded) return;
     if (cancellation !== undefined && wrapsCode(error, CANCELLED_CODE)) return;
     leaveDeadLetter(
       `the work that the request ${message!.id} has passed to waitUntil has failed`,
@@ -114,9 +113,9 @@ function checked(value: unknown, handler: Handler, ctx: Context): unknown {
 /** No client gets this status, so only a dead letter can report it. The failure has its own turn, which keeps the effects of the app. */
 async function failAfterAnswer(status: number, handler: Handler): Promise<never> {
   await handler.sending;
-  await sleep(handler, 0);
+  await nextTurn(handler);
   throw new Error(
-    `the app has returned the status ${status} after its response. See its log for the error`,
+    `the app has returned the status ${status} after ctx.reply. It has thrown, which its log shows, or has returned no Response`,
   );
 }
 

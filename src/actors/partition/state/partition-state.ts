@@ -627,7 +627,7 @@ export class PartitionState {
     this.completeClient(rootOf(message), { kind: "failure", code, reason });
   }
 
-  /** Stores the dead letter, unless the failure is only reported to the sender of the ask. A failure after the reply `isUnreported`. */
+  /** Stores the dead letter, unless the failure is only reported to the sender of the ask. `isUnreported` says that the handler had replied, so no sender gets the failure. */
   keepDeadLetter(record: DeadLetterRecord, senderWaits: boolean, isUnreported = false): void {
     // An outside event may already have a dead letter (see unhandled-events.ts). Keeps that one, with its original reason.
     if (this.deadLetters.get(record.seq) !== undefined) return;

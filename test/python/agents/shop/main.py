@@ -110,6 +110,13 @@ async def parcel(tasks: BackgroundTasks, ctx: Ctx):
     tasks.add_task(lose_parcel, ctx)
 
 
+@app.post("/letters/{end}")
+async def letter(end: str, ctx: Ctx):
+    ctx.reply("accepted")
+    await asyncio.sleep(0.001)
+    raise KeyError("stamp") if end == "raises" else HTTPException(507)
+
+
 @app.post("/mails", status_code=202)
 async def mail(tasks: BackgroundTasks, ctx: Ctx):
     sent = ctx.event("sent", timeout=600)

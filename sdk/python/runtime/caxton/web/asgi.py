@@ -101,6 +101,8 @@ class _Exchange:
         self._sender = Sender(ctx._handler)
         # Only durable agents are offered a stream. In an ephemeral one, a failed turn would reset the variables.
         self._is_durable = ctx.stream_id is not None
+        # True if `ctx.reply` has come before the app's own response, which no client then gets.
+        self._has_replied_early = False
 
     async def run(self, app: App, scope: Event) -> None:
         sender = self._sender
@@ -114,17 +116,26 @@ class _Exchange:
                 must_fail = is_rejection or self._handler.is_cancelled or isinstance(error, MemoryError)
                 if not sender.ended.is_set() or must_fail:
                     raise
-                if self._is_durable and (sender.status or 0) < _SERVER_ERROR:
-                    # A background task has failed, which only a dead letter can report. The response's turn is kept.
-                    await next_turn()
-                    raise
+                # The client has seen no error page, for example because the error is that of a background task.
+                if self._has_replied_early or (sender.status or 0) < _SERVER_ERROR:
+                    await self._fail_after_response(error)
                 _log.error("%s %s has raised an exception", scope["method"], scope["raw_path"].decode(), exc_info=error)
             if self._handler.is_cancelled and (sender.status or 0) >= _SERVER_ERROR:
                 raise RuntimeError(f"the app has answered with the status {sender.status}")
+            if self._has_replied_early and (sender.status or 0) >= _SERVER_ERROR:
+                await self._fail_after_response(RuntimeError(f"the app has sent the status {sender.status} after ctx.reply"))
             if not sender.ended.is_set():
                 raise RuntimeError("the app has returned before the end of its response")
 
         await sender.run(produce)
+
+    async def _fail_after_response(self, error: Exception) -> None:
+        """Leaves a dead letter, unless the agent is ephemeral. The failure has its own turn, which keeps the app's effects."""
+        if self._is_durable:
+            try:
+                await next_turn()
+            finally:
+                raise error
 
     async def _receive(self) -> Event:
         if self._unread is not None and not self._sender.ended.is_set():
@@ -136,6 +147,7 @@ class _Exchange:
     async def _send(self, event: Event) -> None:
         if event["type"] == "http.response.start":
             headers = [(name.decode("latin-1"), value.decode("latin-1")) for name, value in event.get("headers", ())]
+            self._has_replied_early = self._handler.replied
             self._sender.start(event["status"], headers)
         elif event["type"] == "http.response.body":
             await self._sender.write(event.get("body", b""))
