@@ -25,6 +25,8 @@ const (
 	headStart = 250 * time.Millisecond
 	// connectTimeout is the time that the last node has to accept a connection.
 	connectTimeout = 5 * time.Second
+	// windowBytes is fixed. On a slow link, the renewal of a lease waits behind all that is in flight.
+	windowBytes = 1 << 20
 )
 
 type node struct {
@@ -55,6 +57,8 @@ func newNodes(endpoints []endpoint, s settings) (*nodes, error) {
 		conn, err := grpc.NewClient("passthrough:///"+each.address,
 			grpc.WithTransportCredentials(transport),
 			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)),
+			grpc.WithStaticStreamWindowSize(windowBytes),
+			grpc.WithStaticConnWindowSize(windowBytes),
 			grpc.WithConnectParams(grpc.ConnectParams{
 				Backoff:           backoff.Config{BaseDelay: backoffFirst, Multiplier: 1.6, Jitter: 0.2, MaxDelay: backoffMax},
 				MinConnectTimeout: 20 * time.Second,

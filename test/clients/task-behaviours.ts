@@ -99,6 +99,8 @@ export const TASKS: Behaviours = {
         { result: bytes, isEcho: true },
       ]);
       await program.running;
+      // Renewals wait behind these bytes. The proxy buffers all that the windows of HTTP/2 allow.
+      expect(proxy!.inFlightBytesMax).toBeLessThan(1.5 * MIB);
     }),
 
   "drops the pieces of a task that its node has taken back": (scene) =>

@@ -26,6 +26,8 @@ export class TcpProxy {
   affected = 0;
   /** Bytes that have arrived, in both directions. */
   passedBytes = 0;
+  /** The most bytes that were on their way at once, in one direction of a connection. */
+  inFlightBytesMax = 0;
   /** The answers that were dropped since the last `cut`, as Latin-1. */
   swallowed = "";
 
@@ -104,7 +106,7 @@ export class TcpProxy {
   /** Passes data on. Each piece waits for the one before, so that a fault does not change the order. */
   #forward(direction: Direction, from: Socket, to: Socket): void {
     let last = Promise.resolve();
-    let passedMs = 0;
+    let [passedMs, inFlightBytes] = [0, 0];
     from.on("data", (bytes) => {
       this.passedBytes += bytes.length;
       if (direction === "answers") {
@@ -119,8 +121,11 @@ export class TcpProxy {
       passedMs = Math.max(passedMs, performance.now()) + (1000 * bytes.length) / bytesPerSecond;
       const dueMs = passedMs + delayMs;
       if (delayMs > 0) this.affected++;
+      inFlightBytes += bytes.length;
+      this.inFlightBytesMax = Math.max(this.inFlightBytesMax, inFlightBytes);
       last = last.then(async () => {
         await this.#passage(direction, dueMs);
+        inFlightBytes -= bytes.length;
         if (!to.destroyed) to.write(bytes);
       });
     });

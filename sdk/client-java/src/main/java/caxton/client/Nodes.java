@@ -6,6 +6,7 @@ import io.grpc.Deadline;
 import io.grpc.Grpc;
 import io.grpc.ManagedChannel;
 import io.grpc.ManagedChannelBuilder;
+import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -30,6 +31,9 @@ final class Nodes {
 
   /** Time that the last node has to accept a connection. */
   private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(5);
+
+  /** Fixed. On a slow link, the renewal of a lease waits behind all that is in flight. */
+  private static final int WINDOW_BYTES = 1 << 20;
 
   record Node(String endpoint, ManagedChannel channel) {
     boolean is(ConnectivityState state) {
@@ -95,6 +99,9 @@ final class Nodes {
             // Notices a lost machine while a call waits. gRPC allows no shorter time between pings.
             .keepAliveTime(10, TimeUnit.SECONDS)
             .keepAliveTimeout(5, TimeUnit.SECONDS);
+    if (channel instanceof NettyChannelBuilder netty) {
+      netty.flowControlWindow(WINDOW_BYTES);
+    }
     if (tlsName != null && endpoint.usesTls()) {
       channel.overrideAuthority(tlsName);
     }
