@@ -84,9 +84,9 @@ declare module "caxton" {
   }
 
   /**
-   * Error that a handler throws to reject its message for good. The message is not retried, and becomes a dead letter
-   * only if the handler has replied in an earlier turn. A sender that waits for a reply gets AGENT_REFUSED with the text of the error. The effects of the current
-   * turn are undone.
+   * Error that a handler throws to reject its message for good. The effects of the current turn are undone, and a sender
+   * that waits for a reply gets AGENT_REFUSED with the text of the error. The message becomes a dead letter only if it was
+   * one before, or if the handler has replied in an earlier turn.
    */
   export class TerminalError extends Error {
     constructor(message?: string, options?: { readonly cause?: unknown });

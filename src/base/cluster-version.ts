@@ -110,7 +110,7 @@ export const SINCE = {
   timedCallKeys: 12,
   /** A retried dead letter that is cancelled while it waits becomes a dead letter again. */
   cancelledRetries: 12,
-  /** A handler that fails after its reply leaves a dead letter whatever the code, because its sender gets no failure. */
+  /** A failure after the reply or in a retry leaves a dead letter whatever its code, because no sender gets it. So does an error status in a retry. */
   lettersAfterReplies: 12,
 } as const;
 

@@ -208,7 +208,7 @@ describe("an app of FastAPI", () => {
   test.each([
     ["raises", "'stamp'"],
     ["answers", "status 507 after ctx.reply"],
-  ])("leaves a dead letter if it %s an error after an early reply", async (end, reason) => {
+  ])("leaves a dead letter for an error after an early reply: %s", async (end, reason) => {
     expect(await textOf(shop(`/letters/${end}`, { method: "POST" }))).toBe("accepted");
     await until(async () => (await deadLetters()).includes(reason));
   });

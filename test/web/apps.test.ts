@@ -208,6 +208,40 @@ describe("an app of Hono", () => {
     },
   );
 
+  test.each([
+    ["rejection", 'throw new TerminalError("too old")', "AGENT_REFUSED"],
+    ["late-rejection", 'await ctx.sleep(1); throw new TerminalError("too old")', "AGENT_REFUSED"],
+    ["401", 'return new Response("", { status: 401 })', "AGENT_REFUSED"],
+    ["late-500", 'await ctx.sleep(1); return new Response("", { status: 500 })', "AGENT_FAILED"],
+    ["streamed-503", 'return new Response("x".repeat(300_000), { status: 503 })', "AGENT_FAILED"],
+  ])("a dead letter comes back until its retry succeeds: %s", async (name, end, code) => {
+    const agent = `retried-${name}`;
+    const deploy = (body: string) => {
+      const source = `
+        import { TerminalError } from "caxton";
+        export default { async fetch(request, ctx) { ${body}; } };`;
+      return node.deploy(agent, source);
+    };
+    const letters = async () =>
+      (await node.client.deadLetters.listDeadLetters({ namespace: "default", agent })).deadLetters;
+    const retry = async () => node.client.deadLetters.retryDeadLetter((await letters())[0]!);
+    await deploy('throw new Error("no paper")');
+    await node.fetch(`${agent}/`, { method: "POST", body: "scan" });
+    await deploy(end);
+    await retry();
+    await until(async () => (await letters()).length > 0);
+    await node.crash();
+    expect((await letters()).map((each) => [each.code, String(each.message!.content)])).toEqual([
+      [code, "scan"],
+    ]);
+    await deploy(`
+      if (request.method === "POST") ctx.state.put("done", await request.text());
+      return new Response(ctx.state.get("done"))`);
+    await retry();
+    expect(await (await node.fetch(`${agent}/`)).text()).toBe("scan");
+    expect(await letters()).toEqual([]);
+  });
+
   test("refuses a message that is no request", async () => {
     await expect(node.client.ask("default/hono", "hello")).rejects.toMatchObject({
       code: "AGENT_REFUSED",

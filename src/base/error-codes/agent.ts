@@ -134,7 +134,7 @@ export const AGENT_ERRORS = define({
     retryable: false,
     isFinal: true,
     text: "The agent failed on this message.",
-    hint: "Fix the agent, or raise a limit that the error names, and deploy it; its log shows every attempt. If this was a request to a route, send it again. For other messages, and for a request that had its response, use 'caxton dead-letter retry'.",
+    hint: "Fix the agent, or raise a limit that the error names, and deploy it; its log shows every attempt. If this was a request to a route, send it again, unless the agent had responded early. Otherwise, use 'caxton dead-letter retry'.",
   },
   AGENT_REFUSED: {
     grpc: "ABORTED",

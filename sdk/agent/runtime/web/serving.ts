@@ -4,6 +4,7 @@ import { CANCELLED_CODE } from "../ask-error.ts";
 import { onCancel } from "../cancellation.ts";
 import { type Handler, HandlerEnded, leaveDeadLetter } from "../handlers.ts";
 import { wrapsCode } from "../interrupted.ts";
+import { log } from "../log.ts";
 import { type App, web } from "../requests.ts";
 import { OwnBytes, takeContent } from "./body.ts";
 import { Request, Response } from "./fetch.ts";
@@ -55,13 +56,11 @@ function requestOf(handler: Handler): Request {
 function executionOf(handler: Handler, ctx: Context): object {
   const report = (error: unknown): void => {
     const { outcome, cancellation, message } = handler;
-    // The failure of the handler is reported already.
-    if (outcome.kind === "ended" && outcome.hasFailed && error instanceof HandlerEnded) return;
     if (cancellation !== undefined && wrapsCode(error, CANCELLED_CODE)) return;
-    leaveDeadLetter(
-      `the work that the request ${message!.id} has passed to waitUntil has failed`,
-      error,
-    );
+    const text = `the work that the request ${message!.id} has passed to waitUntil has failed`;
+    // The failure of the whole request is reported already.
+    if (outcome.kind !== "ended" || !outcome.hasFailed) leaveDeadLetter(text, error);
+    else if (!(error instanceof HandlerEnded)) log.error(`${text}:`, error);
   };
   const waitUntil = (work: unknown): void => {
     if (isDurable(ctx)) Promise.resolve(work).catch(report);
@@ -115,7 +114,7 @@ async function failAfterAnswer(status: number, handler: Handler): Promise<never>
   await handler.sending;
   await nextTurn(handler);
   throw new Error(
-    `the app has returned the status ${status} after ctx.reply. It has thrown, which its log shows, or has returned no Response`,
+    `the app has returned the status ${status} after ctx.reply. Frameworks also do so if a route throws or returns no Response: see the log`,
   );
 }
 

@@ -23,7 +23,7 @@ import type { OwedRequest } from "../state/ask-cancellation.ts";
 import type { ClientEntry } from "../state/client-ids.ts";
 import { clientMessageOf } from "../state/client-message.ts";
 import type { MailPage } from "../state/message-queue.ts";
-import { FLAG_RETRIED, type PendingMessage } from "../state/pending-message.ts";
+import { wasDeadLetter, type PendingMessage } from "../state/pending-message.ts";
 import { carryOut, CONTROL_OVERHEAD_BYTES } from "../write-control.ts";
 import { type CancelControl, isCancelledAhead } from "./apply-cancel.ts";
 import { byId, byRequest, type Matcher, type Target, targetsIn } from "./cancel-targets.ts";
@@ -156,7 +156,7 @@ export class Cancellations {
   /** Returns the fields of the entry that make a waiting retry a dead letter again. */
   #letterFor(address: string, { message }: Target): { keepsLetter?: true; nowMs?: number } {
     const { state, clock } = this.#host;
-    const isRetry = message !== undefined && (message.flags & FLAG_RETRIED) !== 0;
+    const isRetry = message !== undefined && wasDeadLetter(message.flags);
     if (!isRetry || state.actorByAddress(address)!.agent.isEphemeral) return {};
     return supports(state.clusterVersion, "cancelledRetries")
       ? { keepsLetter: true, nowMs: clock.nowMs() }

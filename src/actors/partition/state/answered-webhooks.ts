@@ -188,7 +188,7 @@ function isFinal(entry: ClientEntry): boolean {
   return !TRY_AGAIN.test(statusIn(entry.outcome.envelope));
 }
 
-function statusIn(reply: Buffer): string {
+export function statusIn(reply: Buffer): string {
   return findHeader(reply, 0, STATUS_HEADER) ?? findHeader(reply, 0, STREAM_STATUS_HEADER) ?? "200";
 }
 

@@ -54,7 +54,7 @@ import type { DeadLetterRecord } from "./dead-letter-store.ts";
 import { endFiredTimers, rearmImported } from "./fired-timers.ts";
 import type { MessageQueue } from "./message-queue.ts";
 import type { NamespaceRules, NamespacesControl } from "./namespace-rules.ts";
-import { FLAG_RETRIED, isAwaited, PendingMessage } from "./pending-message.ts";
+import { FLAG_RETRIED, isAwaited, PendingMessage, wasDeadLetter } from "./pending-message.ts";
 import { ImagePacks } from "./image-packs.ts";
 import { memoryOf, type PendingTask } from "./pending-task.ts";
 import { Outbox } from "./outbox.ts";
@@ -623,14 +623,15 @@ export class PartitionState {
     const { seq, logPosition } = message;
     const envelope = message.ownBytes();
     const record = { seq, logPosition, envelope, code, reason, attempts, atMs };
-    this.keepDeadLetter(record, isAwaited(message.flags));
+    this.keepDeadLetter(record, isAwaited(message.flags), wasDeadLetter(message.flags));
     this.completeClient(rootOf(message), { kind: "failure", code, reason });
   }
 
-  /** Stores the dead letter, unless the failure is only reported to the sender of the ask. `isUnreported` says that the handler had replied, so no sender gets the failure. */
-  keepDeadLetter(record: DeadLetterRecord, senderWaits: boolean, isUnreported = false): void {
+  /** Stores the dead letter, unless the failure is only reported to the sender of the ask. `hadAnswer` says that the sender has had a reply or an earlier failure, and won't get this one. */
+  keepDeadLetter(record: DeadLetterRecord, senderWaits: boolean, hadAnswer: boolean): void {
     // An outside event may already have a dead letter (see unhandled-events.ts). Keeps that one, with its original reason.
     if (this.deadLetters.get(record.seq) !== undefined) return;
+    const isUnreported = hadAnswer && supports(this.clusterVersion, "lettersAfterReplies");
     if (isUnreported || !isAnsweredOnly(record.code, senderWaits)) this.deadLetters.add(record);
   }
 

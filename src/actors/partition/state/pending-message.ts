@@ -105,6 +105,10 @@ export function isAwaited(flags: number): boolean {
   return (flags & (FLAG_WANTS_REPLY | FLAG_RETRIED)) === FLAG_WANTS_REPLY;
 }
 
+export function wasDeadLetter(flags: number): boolean {
+  return (flags & FLAG_RETRIED) !== 0;
+}
+
 export function correlationOf({ bytes, offset }: PendingMessage): bigint {
   return bytes.readBigUInt64LE(offset + AT_CORRELATION);
 }

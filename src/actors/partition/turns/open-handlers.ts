@@ -25,10 +25,17 @@ import {
   FLAG_WANTS_REPLY,
 } from "../../message/envelope-codes.ts";
 import { AT_CORRELATION } from "../../message/envelope.ts";
+import { isServerError } from "../../message/web-headers.ts";
 import { Handler, isHandlingTick, rootOf } from "../state/actor.ts";
 import type { Actor } from "../state/actor.ts";
+import { statusIn } from "../state/answered-webhooks.ts";
 import { withLostCallback } from "../state/dead-letter-store.ts";
-import { correlationOf, isAwaited, type PendingMessage } from "../state/pending-message.ts";
+import {
+  correlationOf,
+  isAwaited,
+  type PendingMessage,
+  wasDeadLetter,
+} from "../state/pending-message.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import { isMailboxCode, isQuotaCode } from "../state/quota-use.ts";
 import { recordCrash } from "../state/supervision.ts";
@@ -104,13 +111,28 @@ export function failHandler(
   // With `quotaKeepsWork`, an ask that fails on a quota gets a dead letter too: earlier turns took effect, and its sender may have a reply or a timeout.
   const isAnswered = isAwaited(root.flags) && !supports(state.clusterVersion, "quotaKeepsWork");
   const record = envelope && { ...root, envelope, code, reason, attempts, atMs };
-  const isUnreported = replied && supports(state.clusterVersion, "lettersAfterReplies");
-  if (record) state.keepDeadLetter(record, isAnswered, isUnreported);
+  if (record) state.keepDeadLetter(record, isAnswered, replied || wasDeadLetter(root.flags));
   if (replied) return undefined;
   // The turn that has failed its own handler ends it once more.
   handler.replied = true;
   state.completeClient(root, { kind: "failure", code, reason });
   return { handler, code, reason };
+}
+
+/** Makes a retried request a dead letter again if its reply has an error status. Web frameworks send one instead of throwing, and no client gets it. */
+export function keepFailedRetry(
+  state: PartitionState,
+  actor: Actor,
+  handler: Handler,
+  reply: Buffer,
+  atMs: number,
+): void {
+  if (!wasDeadLetter(handler.flags) || actor.agent.isEphemeral) return;
+  const status = statusIn(reply);
+  if (!/^[45]\d\d$/.test(status) || !supports(state.clusterVersion, "lettersAfterReplies")) return;
+  const code = isServerError(status) ? "AGENT_FAILED" : "AGENT_REFUSED";
+  const reason = `the retry was answered with the status ${status}`;
+  state.keepDeadLetter({ ...handler.keep().root, code, reason, attempts: 1, atMs }, false, true);
 }
 
 /** Returns the code for the failure of a cancelled handler. With the code of an exception or a quota, the sender or an operator might retry the work. */

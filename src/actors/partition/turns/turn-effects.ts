@@ -49,7 +49,7 @@ import { setCancellation } from "../state/ask-cancellation.ts";
 import { clearTimer } from "../state/fired-timers.ts";
 import { newTask } from "../state/pending-task.ts";
 import { cancelWait } from "../state/unhandled-events.ts";
-import { endHandler, failHandler, handlerAt } from "./open-handlers.ts";
+import { endHandler, failHandler, handlerAt, keepFailedRetry } from "./open-handlers.ts";
 import type { BrokenPromise } from "./open-handlers.ts";
 import { timeoutCounter } from "./turn-usage.ts";
 import type { PartitionState } from "../state/partition-state.ts";
@@ -99,7 +99,7 @@ export function applyEffects(
       case EFFECT_REPLY:
         sends++;
         handler.replied = true;
-        applyReply(state, actor, handler, bytes, at, router);
+        applyReply(state, actor, handler, nowMs, bytes, at, router);
         break;
       case EFFECT_STATE_PUT:
       case EFFECT_STATE_DELETE:
@@ -217,6 +217,7 @@ function applyReply(
   state: PartitionState,
   actor: Actor,
   handler: Handler,
+  nowMs: number,
   bytes: Buffer,
   at: number,
   router: SendRouter,
@@ -228,6 +229,7 @@ function applyReply(
   }
   const end = envelope + uint32At(bytes, envelope);
   const copy = ownCopyOf(bytes, envelope, end - envelope);
+  keepFailedRetry(state, actor, handler, copy, nowMs);
   state.completeClient(handler.root, { kind: "reply", envelope: copy }, actor.turns.lastSequence);
 }
 

@@ -130,7 +130,7 @@ class _Exchange:
         await sender.run(produce)
 
     async def _fail_after_response(self, error: Exception) -> None:
-        """Leaves a dead letter, unless the agent is ephemeral. The failure has its own turn, which keeps the app's effects."""
+        """Raises the error in a turn of its own, which keeps the app's effects. Returns if the agent is ephemeral."""
         if self._is_durable:
             try:
                 await next_turn()
