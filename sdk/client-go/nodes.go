@@ -25,7 +25,7 @@ const (
 	headStart = 250 * time.Millisecond
 	// connectTimeout is the time that the last node has to accept a connection.
 	connectTimeout = 5 * time.Second
-	// windowBytes is fixed. On a slow link, the renewal of a lease waits behind all that is in flight.
+	// windowBytes is the window of HTTP/2. It must not grow: the renewal of a lease waits behind all data in flight.
 	windowBytes = 1 << 20
 )
 

@@ -24,7 +24,7 @@ class AskError(Exception):
     """Error code from docs/reference/errors.md, such as ASK_TIMEOUT."""
 
 class TerminalError(Exception):
-    """Rejects a message for good. A sender that still waits gets the text. After a reply, it leaves a dead letter."""
+    """Rejects a message for good. A sender that waits gets the text. After a reply or in a retry, it leaves a dead letter."""
 
 def is_interrupted(error: BaseException) -> bool:
     """Whether a crash or a broken connection has cut a call or a stream (OUTCOME_UNKNOWN), however a package has wrapped it."""

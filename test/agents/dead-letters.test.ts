@@ -513,6 +513,44 @@ test("a retried ask that a quota refuses is a dead letter again", async () => {
   expect(lettersIn(driver)).toMatchObject([letter, letter]);
 });
 
+const MENDED = `import { TerminalError } from "caxton";
+  export async function onMessage({ text }, ctx) {
+    if (text === "mend") return ctx.state.put("mended", "yes");
+    if (!ctx.state.get("mended")) throw new Error("bug");
+    if (text.startsWith("late")) await ctx.sleep(${DAY_MS});
+    if (text.endsWith("rejection")) throw new TerminalError("too old");
+    ctx.reply("", { headers: { "http-status": text.slice(-3) } });
+  }`;
+let mended: ReturnType<typeof deployFiles> | undefined;
+
+test.for([
+  ["rejection", 12, "AGENT_REFUSED"],
+  ["late rejection", 12, "AGENT_REFUSED"],
+  ["400", 12, "AGENT_REFUSED"],
+  ["late 500", 12, "AGENT_FAILED"],
+  ["302", 12, "no letter"],
+  ["rejection", 11, "no letter"],
+  ["400", 11, "no letter"],
+] as const)("a retry that ends in %s leaves, in version %i: %s", async ([text, version, code]) => {
+  const wasm = await (mended ??= deployFiles(new Map([["index.ts", MENDED]])));
+  const driver = new ShardDriver([{ name: "mended", wasm, guestKind: "quickjs" }]);
+  driver.control({ kind: "cluster-version", version });
+  driver.ask("default/mended/a", text);
+  driver.ask("default/mended/a", "mend");
+  driver.control({ kind: "dead-letter-retry", seq: 1 });
+  driver.settle();
+  if (text.startsWith("late")) {
+    driver.checkpoint();
+    driver.restart();
+    driver.nowMs += DAY_MS;
+    driver.tick();
+  }
+  const letters = lettersIn(driver);
+  expect(letters).toMatchObject(code === "no letter" ? [] : [{ code, id: "0-3" }]);
+  driver.restart();
+  expect(lettersIn(driver)).toEqual(letters);
+});
+
 test("a tick that a quota refuses is repeated before the next one is due", async () => {
   const driver = await refusedBooking("tick");
   expect(driver.ask("default/books/a", "")?.text).toBe("no");

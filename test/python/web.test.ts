@@ -207,7 +207,7 @@ describe("an app of FastAPI", () => {
 
   test.each([
     ["raises", "'stamp'"],
-    ["answers", "status 507 after ctx.reply"],
+    ["answers", "status 404 after ctx.reply"],
   ])("leaves a dead letter for an error after an early reply: %s", async (end, reason) => {
     expect(await textOf(shop(`/letters/${end}`, { method: "POST" }))).toBe("accepted");
     await until(async () => (await deadLetters()).includes(reason));

@@ -177,7 +177,7 @@ describe("an app of Hono", () => {
 
   test.each([
     ["refusal", 'throw new TerminalError("unreadable")', "AGENT_REFUSED", "0"],
-    ["page", 'return new Response("", { status: 500 })', "AGENT_FAILED", "1"],
+    ["page", 'return new Response("", { status: 422 })', "AGENT_FAILED", "1"],
   ])(
     "a %s after an early response leaves the request as a dead letter",
     async (name, end, code, ends) => {
@@ -209,19 +209,14 @@ describe("an app of Hono", () => {
   );
 
   test.each([
-    ["rejection", 'throw new TerminalError("too old")', "AGENT_REFUSED"],
-    ["late-rejection", 'await ctx.sleep(1); throw new TerminalError("too old")', "AGENT_REFUSED"],
-    ["401", 'return new Response("", { status: 401 })', "AGENT_REFUSED"],
-    ["late-500", 'await ctx.sleep(1); return new Response("", { status: 500 })', "AGENT_FAILED"],
-    ["streamed-503", 'return new Response("x".repeat(300_000), { status: 503 })', "AGENT_FAILED"],
-  ])("a dead letter comes back until its retry succeeds: %s", async (name, end, code) => {
+    ["streamed", 'return new Response("x".repeat(300_000), { status: 503 })', "status 503"],
+    ["endless", "return new Response(new ReadableStream())", "streamMs"],
+  ])("a request stays a dead letter until its retry succeeds: %s", async (name, end, reason) => {
     const agent = `retried-${name}`;
-    const deploy = (body: string) => {
-      const source = `
-        import { TerminalError } from "caxton";
-        export default { async fetch(request, ctx) { ${body}; } };`;
-      return node.deploy(agent, source);
-    };
+    const deploy = (body: string) =>
+      node.deploy(agent, `export default { async fetch(request, ctx) { ${body}; } };`, {
+        http: [{ ...ANY_ROUTE, streamMs: 1000 }],
+      });
     const letters = async () =>
       (await node.client.deadLetters.listDeadLetters({ namespace: "default", agent })).deadLetters;
     const retry = async () => node.client.deadLetters.retryDeadLetter((await letters())[0]!);
@@ -230,9 +225,8 @@ describe("an app of Hono", () => {
     await deploy(end);
     await retry();
     await until(async () => (await letters()).length > 0);
-    await node.crash();
-    expect((await letters()).map((each) => [each.code, String(each.message!.content)])).toEqual([
-      [code, "scan"],
+    expect((await letters()).map((each) => [each.reason, String(each.message!.content)])).toEqual([
+      [expect.stringContaining(reason), "scan"],
     ]);
     await deploy(`
       if (request.method === "POST") ctx.state.put("done", await request.text());

@@ -142,7 +142,7 @@ export const AGENT_ERRORS = define({
     retryable: false,
     isFinal: true,
     text: "The agent refused the message permanently.",
-    hint: "Correct what the reason names and send a new message: this one is not retried, and is kept only if its handler had replied.",
+    hint: "Correct what the reason names and send a new message: this one is not retried, and is kept only if its handler had replied or it was a dead letter.",
   },
   AGENT_SUSPENDED: {
     grpc: "FAILED_PRECONDITION",

@@ -102,9 +102,12 @@ function withBase(location: string, { message }: Handler): string {
 function checked(value: unknown, handler: Handler, ctx: Context): unknown {
   const hasAnswered = handler.replied || handler.sending !== undefined;
   // Frameworks such as Hono turn each error into such a status, also the cancellation and the failure of a compensation.
-  const isFailure = value instanceof Response && value.status >= 500;
-  if (isFailure && handler.cancellation !== undefined) throw handler.cancellation.caughtByFramework;
-  if (isFailure && hasAnswered && isDurable(ctx)) return failAfterAnswer(value.status, handler);
+  const status = value instanceof Response ? value.status : 0;
+  if (status >= 500 && handler.cancellation !== undefined)
+    throw handler.cancellation.caughtByFramework;
+  // They give 404 if a route returns nothing, which it may do after ctx.reply.
+  const isFailure = status >= 400 && status !== 404;
+  if (isFailure && hasAnswered && isDurable(ctx)) return failAfterAnswer(status, handler);
   if (value instanceof Response || hasAnswered) return value;
   throw new TypeError(`fetch must return a Response, not ${value === null ? value : typeof value}`);
 }

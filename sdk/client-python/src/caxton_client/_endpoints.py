@@ -29,7 +29,7 @@ CHANNEL_OPTIONS = (
     ("grpc.keepalive_timeout_ms", 10_000),
     ("grpc.http2.ping_timeout_ms", 10_000),
     ("grpc.http2.max_pings_without_data", 0),
-    # A fixed window. On a slow link, the renewal of a lease waits behind all that is in flight.
+    # The window of HTTP/2 must not grow: the renewal of a lease waits behind all data in flight.
     ("grpc.http2.bdp_probe", 0),
     ("grpc.http2.lookahead_bytes", 1024 * 1024),
 )

@@ -16,7 +16,7 @@ class AskError(Exception):
 
 
 class TerminalError(Exception):
-    """Rejects a message for good: it is not retried, and the sender gets the text."""
+    """Rejects a message for good. A sender that waits gets the text. After a reply or in a retry, it leaves a dead letter."""
 
 
 class HandlerEnded(AskError):

@@ -24,8 +24,8 @@ import {
   FLAG_TIMER,
   FLAG_WANTS_REPLY,
 } from "../../message/envelope-codes.ts";
-import { AT_CORRELATION } from "../../message/envelope.ts";
-import { isServerError } from "../../message/web-headers.ts";
+import { AT_CORRELATION, findHeader } from "../../message/envelope.ts";
+import { isServerError, STREAM_MS_HEADER } from "../../message/web-headers.ts";
 import { Handler, isHandlingTick, rootOf } from "../state/actor.ts";
 import type { Actor } from "../state/actor.ts";
 import { statusIn } from "../state/answered-webhooks.ts";
@@ -119,7 +119,7 @@ export function failHandler(
   return { handler, code, reason };
 }
 
-/** Makes a retried request a dead letter again if its reply has an error status. Web frameworks send one instead of throwing, and no client gets it. */
+/** Makes a retried request a dead letter again if its response is cut off or has an error status, because no client sees that. Web frameworks send such a status instead of throwing. */
 export function keepFailedRetry(
   state: PartitionState,
   actor: Actor,
@@ -128,10 +128,12 @@ export function keepFailedRetry(
   atMs: number,
 ): void {
   if (!wasDeadLetter(handler.flags) || actor.agent.isEphemeral) return;
+  if (!supports(state.clusterVersion, "lettersAfterReplies")) return;
   const status = statusIn(reply);
-  if (!/^[45]\d\d$/.test(status) || !supports(state.clusterVersion, "lettersAfterReplies")) return;
-  const code = isServerError(status) ? "AGENT_FAILED" : "AGENT_REFUSED";
-  const reason = `the retry was answered with the status ${status}`;
+  const isCut = findHeader(reply, 0, STREAM_MS_HEADER) !== undefined;
+  if (!isCut && !/^[45]\d\d$/.test(status)) return;
+  const code = isCut || isServerError(status) ? "AGENT_FAILED" : "AGENT_REFUSED";
+  const reason = `the response to the retry ${isCut ? "has exceeded streamMs" : `has the status ${status}`}`;
   state.keepDeadLetter({ ...handler.keep().root, code, reason, attempts: 1, atMs }, false, true);
 }
 

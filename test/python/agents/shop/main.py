@@ -114,7 +114,7 @@ async def parcel(tasks: BackgroundTasks, ctx: Ctx):
 async def letter(end: str, ctx: Ctx):
     ctx.reply("accepted")
     await asyncio.sleep(0.001)
-    raise KeyError("stamp") if end == "raises" else HTTPException(507)
+    raise KeyError("stamp") if end == "raises" else HTTPException(404)
 
 
 @app.post("/mails", status_code=202)

@@ -22,7 +22,7 @@ App = Callable[[Event, Callable[[], Awaitable[Event]], Callable[[Event], Awaitab
 
 # From 2.4 on, applications don't start a task that waits for the caller to leave.
 _VERSIONS = {"version": "3.0", "spec_version": "2.4"}
-_SERVER_ERROR = 500
+_CLIENT_ERROR, _SERVER_ERROR = 400, 500
 # A parser of forms copies what it gets, so a large upload comes in chunks.
 _CHUNK_BYTES = 256 * 1024
 
@@ -122,7 +122,7 @@ class _Exchange:
                 _log.error("%s %s has raised an exception", scope["method"], scope["raw_path"].decode(), exc_info=error)
             if self._handler.is_cancelled and (sender.status or 0) >= _SERVER_ERROR:
                 raise RuntimeError(f"the app has answered with the status {sender.status}")
-            if self._has_replied_early and (sender.status or 0) >= _SERVER_ERROR:
+            if self._has_replied_early and (sender.status or 0) >= _CLIENT_ERROR:
                 await self._fail_after_response(RuntimeError(f"the app has sent the status {sender.status} after ctx.reply"))
             if not sender.ended.is_set():
                 raise RuntimeError("the app has returned before the end of its response")

@@ -32,7 +32,7 @@ final class Nodes {
   /** Time that the last node has to accept a connection. */
   private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(5);
 
-  /** Fixed. On a slow link, the renewal of a lease waits behind all that is in flight. */
+  /** The window of HTTP/2 must not grow: the renewal of a lease waits behind all data in flight. */
   private static final int WINDOW_BYTES = 1 << 20;
 
   record Node(String endpoint, ManagedChannel channel) {
@@ -99,8 +99,9 @@ final class Nodes {
             // Notices a lost machine while a call waits. gRPC allows no shorter time between pings.
             .keepAliveTime(10, TimeUnit.SECONDS)
             .keepAliveTimeout(5, TimeUnit.SECONDS);
-    if (channel instanceof NettyChannelBuilder netty) {
-      netty.flowControlWindow(WINDOW_BYTES);
+    // Compares names, because a program with another transport may lack the class.
+    if (channel.getClass().getName().startsWith("io.grpc.netty.shaded.")) {
+      ((NettyChannelBuilder) channel).flowControlWindow(WINDOW_BYTES);
     }
     if (tlsName != null && endpoint.usesTls()) {
       channel.overrideAuthority(tlsName);
