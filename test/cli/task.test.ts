@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { EXIT } from "../../src/base/exit-codes.ts";
 import { runCommand } from "../support/command-line.ts";
-import { LAUNCHER } from "../support/server.ts";
+import { LAUNCHER, startServerProcess } from "../support/server.ts";
 import { TaskAgent } from "../support/task-agent.ts";
 import { until } from "../support/until.ts";
 import { KitNode, manifestOf } from "../web/kit-node.ts";
@@ -230,6 +230,19 @@ test("a command that can't run stops the program", async () => {
   rmSync(file);
   await agent.send({ queue: "removed" });
   expect(await program.code).toBe(EXIT.usage);
+});
+
+test("a program waits until the cluster version has tasks", async () => {
+  const directory = join(folder, "older");
+  const older = await startServerProcess({ directory, sets: ["cluster.versionMax=11"] });
+  onTestFinished(() => older.dispose());
+  const program = serve("early", ["sh"], [], { CAXTON_ENDPOINT: older.endpoint });
+  await program.logged("needs cluster version 12");
+  await older.kill("SIGTERM");
+  const sets = [`api.grpc.port=${older.grpcPort}`];
+  const raised = await startServerProcess({ directory, sets });
+  onTestFinished(() => raised.dispose());
+  await program.logged("serving");
 });
 
 test("the node's refusal of a flag stops the program", async () => {

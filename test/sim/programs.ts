@@ -221,7 +221,7 @@ class Program {
       try {
         stream.session = node.queues.serve(offer, this.#eventsOf(stream));
       } catch (error) {
-        if (!hasCode(error, "CLUSTER_VERSION_TOO_OLD")) throw error;
+        if (!hasCode(error, "NOT_READY")) throw error;
         stream.heardMs = -Infinity;
       }
     });

@@ -1,6 +1,6 @@
 /** The queues of tasks. A `queue` has the form `namespace/name`. */
 export interface QueueOperations {
-  /** Called for each stream of a program. Throws CLUSTER_VERSION_TOO_OLD. The caller passes the stream's first request to `heard`. */
+  /** Called for each stream of a program. Throws NOT_READY while the cluster version lacks tasks. The caller passes the stream's first request to `heard`. */
   serve(offer: ProgramOffer, events: ProgramEvents): ProgramSession;
   /** Lists the queues that have tasks or programs, by name. With `isOwn`, counts only the partitions of this node. */
   list(isOwn?: boolean): Promise<QueueInfo[]>;

@@ -7,19 +7,21 @@
 import { supports } from "../../base/cluster-version.ts";
 import { Throttle } from "../../base/throttle.ts";
 import { agentOf, escapeAddress } from "../message/address.ts";
-import { receiverOf } from "../message/envelope.ts";
+import { idOf, receiverOf } from "../message/envelope.ts";
 import { encodeControl } from "./control.ts";
 import { SMALL_ENTRY_BYTES } from "./frames/open-frame.ts";
 import type { PartitionProcessor } from "./processor.ts";
-import type { DeadLetterLimits } from "./state/dead-letter-store.ts";
+import type { DeadLetterLimits, DeadLetterRecord } from "./state/dead-letter-store.ts";
 import { stateSettingsOf } from "./state/state-settings.ts";
 
 /** Upper bound for the entry of one eviction. */
 const EVICTION_BYTES = 128;
-/** Minimum time between two reports in an agent's log. More frequent lines would push out the failures that explain the dead letters. */
 const REPORT_EVERY_MS = 1000;
+/** Evictions that an agent's log names in that time. More lines would push out the failures that explain the dead letters. */
+const NAMED_MAX = 10;
 const EVICTED =
-  "evicted the oldest dead letters, because the partition has more than limits.deadLettersMax, deadLetterBytesMax or largeDeadLetterBytesMax";
+  "because the partition has more than limits.deadLettersMax, deadLetterBytesMax or largeDeadLetterBytesMax";
+const UNNAMED = `evicted more than ${NAMED_MAX} dead letters in a second: caxton_dead_letters_evicted_total counts the others`;
 const FORGOTTEN =
   "forgot the ids of the namespace's oldest webhooks before limits.webhookWindowMs had passed: raise limits.clientIdBytesMax";
 
@@ -27,8 +29,8 @@ export class OwnerLimits {
   readonly #processor: PartitionProcessor;
   #isEvicting = false;
   readonly #reportPeriod = new Throttle(REPORT_EVERY_MS);
-  /** The agents whose logs have reported an eviction in this period. */
-  readonly #reported = new Set<string>();
+  /** Number of evictions in this period, by agent. */
+  readonly #evictions = new Map<string, number>();
   readonly #webhookReports = new Throttle(REPORT_EVERY_MS);
   /** The node's limits, raised to fit the dead letters present at opening, so that a takeover by a node with lower limits deletes none. */
   deadLetterLimits: DeadLetterLimits = {
@@ -100,23 +102,23 @@ export class OwnerLimits {
       this.#isEvicting = false;
       const countMax = Math.floor(frames.writer.freeBytes / EVICTION_BYTES);
       const seqs = state.deadLetters.excess(limits, countMax);
-      const receivers = seqs.map((seq) => receiverOf(state.deadLetters.get(seq)!.envelope));
       for (const seq of seqs) {
+        this.#reportEviction(state.deadLetters.get(seq)!);
         frames.writer.control(encodeControl({ kind: "dead-letter-drop", seq, isEvicted: true }));
         state.deadLetters.evict(seq);
       }
-      this.#reportEvictions(receivers);
       this.evictDeadLetters();
     });
   }
 
-  #reportEvictions(receivers: readonly string[]): void {
+  #reportEviction({ envelope, code }: DeadLetterRecord): void {
     const { ports, clock } = this.#processor;
-    if (this.#reportPeriod.isDue(clock.elapsedMs())) this.#reported.clear();
-    for (const receiver of receivers) {
-      if (this.#reported.has(agentOf(receiver))) continue;
-      this.#reported.add(agentOf(receiver));
-      ports.logError(receiver, EVICTED);
-    }
+    if (this.#reportPeriod.isDue(clock.elapsedMs())) this.#evictions.clear();
+    const receiver = receiverOf(envelope);
+    const earlier = this.#evictions.get(agentOf(receiver)) ?? 0;
+    this.#evictions.set(agentOf(receiver), earlier + 1);
+    if (earlier > NAMED_MAX) return;
+    const named = `evicted the dead letter of the message ${idOf(envelope)} (${code}), ${EVICTED}`;
+    ports.logError(receiver, earlier < NAMED_MAX ? named : UNNAMED);
   }
 }

@@ -70,7 +70,7 @@ export const RELEASE_ERRORS = define({
     http: 409,
     retryable: false,
     text: "The feature needs a cluster version that not all nodes support yet.",
-    hint: "Upgrade all nodes, and remove cluster.versionMax from their configuration. 'caxton cluster status' shows the versions.",
+    hint: "Start and upgrade all nodes, and remove cluster.versionMax from their configuration. 'caxton cluster status' shows the versions.",
   },
   VERSION_INCOMPATIBLE: {
     grpc: "FAILED_PRECONDITION",

@@ -7,8 +7,9 @@ import type {
   QueueOperations,
 } from "../../actors/contract/index.ts";
 import { plainAddress } from "../../actors/message/index.ts";
-import { requireFeature, supports } from "../../base/cluster-version.ts";
+import { SINCE, supports } from "../../base/cluster-version.ts";
 import { maxOf, sum } from "../../base/collections/long-lists.ts";
+import { CaxtonError, ERRORS } from "../../base/errors.ts";
 import { ProgramLink } from "./program-link.ts";
 import { QueueDispatcher } from "./queue-dispatcher.ts";
 import type { QueuePorts } from "./queue-ports.ts";
@@ -29,7 +30,11 @@ export class QueueAdmin implements QueueOperations {
   }
 
   serve(offer: ProgramOffer, events: ProgramEvents): ProgramSession {
-    requireFeature(this.#ports.clusterVersion(), "tasks", "Serving a queue");
+    // Retryable, because programs often start together with a new cluster, whose version rises only when all nodes run.
+    if (!supports(this.#ports.clusterVersion(), "tasks")) {
+      const text = `Serving a queue needs cluster version ${SINCE.tasks}, which not all nodes allow yet.`;
+      throw new CaxtonError("NOT_READY", text, { hint: ERRORS.CLUSTER_VERSION_TOO_OLD.hint });
+    }
     const dispatcher = this.#dispatchers.getOrInsertComputed(
       offer.queue,
       (queue) => new QueueDispatcher(this.#ports, queue, () => this.#dispatchers.delete(queue)),

@@ -190,14 +190,16 @@ describe("an actor that sends faster than its receiver handles", () => {
 describe("the log of an agent", () => {
   const mail = { name: "mail", wasm: fixture("probe") };
 
-  test("says once a second that its dead letters were evicted", () => {
+  test("names ten evicted dead letters a second", () => {
     const driver = new ShardDriver([mail], 1, { deadLettersMax: 1 });
-    const linesAfter = (passedMs: number) => {
-      driver.nowMs += passedMs;
-      driver.ask("default/mail/a", "fail now");
-      return driver.logged.filter((line) => line.includes("evicted")).length;
-    };
-    expect([0, 0, 0, 1000].map(linesAfter)).toEqual([0, 1, 1, 2]);
+    for (let i = 0; i < 15; i++) driver.ask("default/mail/a", "fail now", `m${i}`);
+    driver.nowMs += 1000;
+    driver.ask("default/mail/a", "fail now");
+    const named = (i: number) => `the message m${i} (AGENT_FAILED)`;
+    const texts = [...Array.from({ length: 10 }, (_, i) => named(i)), "more than 10", named(14)];
+    expect(driver.logged.filter((line) => line.includes("evicted"))).toEqual(
+      texts.map((text) => expect.stringContaining(text) as string),
+    );
   });
 
   test.for(["reset", "deploy"] as const)("says that a %s has dropped timers", (kind) => {
