@@ -250,8 +250,9 @@ func (q *queueServer) reopen(ctx context.Context, err error) error {
 	if !mayPass {
 		return err
 	}
-	if q.failures++; q.failures == 2 {
-		q.logger.Warn("can't reach a node, and keeps trying", "error", err)
+	// The reason may change, so this repeats about once a minute.
+	if q.failures++; q.failures%100 == 2 {
+		q.logger.Warn("can't serve, and keeps trying", "error", err)
 	}
 	delay := min(reopenDelayMax, backoffFirst<<min(q.failures-1, 10))
 	q.stream = openTaskStream(ctx, q.channel, delay/2+rand.N(delay/2), q.lease/2)

@@ -167,7 +167,8 @@ export class QueueServer implements TaskServer {
         if (this.#isDone()) return;
         if (!this.#mayPass(error, wasAdmitted)) throw error;
         failures = wasAdmitted ? 1 : failures + 1;
-        if (failures === 2) this.#warn(`can't reach a node, and keeps trying: ${error.message}`);
+        // The reason may change, so this repeats about once a minute.
+        if (failures % 100 === 2) this.#warn(`can't serve, and keeps trying: ${error.message}`);
         const delayMs = Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** (failures - 1));
         await delay(delayMs * (0.5 + Math.random() / 2));
       }

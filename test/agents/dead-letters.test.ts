@@ -519,7 +519,9 @@ const MENDED = `import { TerminalError } from "caxton";
     if (!ctx.state.get("mended")) throw new Error("bug");
     if (text.startsWith("late")) await ctx.sleep(${DAY_MS});
     if (text.endsWith("rejection")) throw new TerminalError("too old");
-    ctx.reply("", { headers: { "http-status": text.slice(-3) } });
+    const status = text.match(/\\d+/)?.[0] ?? "200";
+    const stream = text === "a cut stream" && { "http-resume": "stream.1" };
+    ctx.reply("", { headers: { "http-status": status, "http-stream-ms": "1000", ...stream } });
   }`;
 let mended: ReturnType<typeof deployFiles> | undefined;
 
@@ -528,9 +530,10 @@ test.for([
   ["late rejection", 12, "AGENT_REFUSED"],
   ["400", 12, "AGENT_REFUSED"],
   ["late 500", 12, "AGENT_FAILED"],
+  ["a cut stream", 12, "AGENT_FAILED"],
   ["302", 12, "no letter"],
   ["rejection", 11, "no letter"],
-  ["400", 11, "no letter"],
+  ["500", 11, "no letter"],
 ] as const)("a retry that ends in %s leaves, in version %i: %s", async ([text, version, code]) => {
   const wasm = await (mended ??= deployFiles(new Map([["index.ts", MENDED]])));
   const driver = new ShardDriver([{ name: "mended", wasm, guestKind: "quickjs" }]);

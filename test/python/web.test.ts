@@ -209,8 +209,11 @@ describe("an app of FastAPI", () => {
     ["raises", "'stamp'"],
     ["answers", "status 404 after ctx.reply"],
   ])("leaves a dead letter for an error after an early reply: %s", async (end, reason) => {
+    expect((await shop("/letters/refuses", { method: "POST" })).status).toBe(404);
     expect(await textOf(shop(`/letters/${end}`, { method: "POST" }))).toBe("accepted");
     await until(async () => (await deadLetters()).includes(reason));
+    // The client of the first request has seen its failure.
+    expect(await deadLetters()).not.toContain("/letters/refuses");
   });
 
   test("logs an exception and answers 500, but lets a TerminalError reject the request", async () => {

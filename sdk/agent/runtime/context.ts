@@ -226,7 +226,10 @@ export class HandlerContext implements Context {
 
   reply(content: Content, options?: MessageOptions): void {
     this.requireNoResponse("reply");
-    if (!respond(this.handler, content)) reply(this.handler, draftOf(content, INFORM, options));
+    const isResponse = respond(this.handler, content);
+    if (!isResponse) reply(this.handler, draftOf(content, INFORM, options));
+    const status = isResponse ? (content as Response).status : options?.headers?.["http-status"];
+    if (status !== undefined) this.handler.earlyStatus = Number(status);
   }
 
   private requireNoResponse(call: "reply" | "write"): void {

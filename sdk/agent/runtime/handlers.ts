@@ -61,6 +61,8 @@ export interface Handler {
   /** Number that the host has given to the handler; 0 until a turn ends while the handler is open. */
   number: number;
   replied: boolean;
+  /** HTTP status of the reply that `ctx.reply` has sent. */
+  earlyStatus?: number;
   /** Set if the reply is a Response. The handler stays open until its body is sent. */
   sending?: Promise<void> | undefined;
   atEnd?: Set<() => void> | undefined;

@@ -21,7 +21,7 @@ const REPORT_EVERY_MS = 1000;
 const NAMED_MAX = 10;
 const EVICTED =
   "because the partition has more than limits.deadLettersMax, deadLetterBytesMax or largeDeadLetterBytesMax";
-const UNNAMED = `evicted more than ${NAMED_MAX} dead letters in a second: caxton_dead_letters_evicted_total counts the others`;
+const UNNAMED = `evicted more than ${NAMED_MAX} dead letters in a second, ${EVICTED}. The metric caxton_dead_letters_evicted_total counts them`;
 const FORGOTTEN =
   "forgot the ids of the namespace's oldest webhooks before limits.webhookWindowMs had passed: raise limits.clientIdBytesMax";
 

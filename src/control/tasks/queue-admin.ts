@@ -32,8 +32,8 @@ export class QueueAdmin implements QueueOperations {
   serve(offer: ProgramOffer, events: ProgramEvents): ProgramSession {
     // Retryable, because programs often start together with a new cluster, whose version rises only when all nodes run.
     if (!supports(this.#ports.clusterVersion(), "tasks")) {
-      const text = `Serving a queue needs cluster version ${SINCE.tasks}, which not all nodes allow yet.`;
-      throw new CaxtonError("NOT_READY", text, { hint: ERRORS.CLUSTER_VERSION_TOO_OLD.hint });
+      const text = `Serving a queue needs cluster version ${SINCE.tasks}. ${ERRORS.CLUSTER_VERSION_TOO_OLD.hint}`;
+      throw new CaxtonError("NOT_READY", text);
     }
     const dispatcher = this.#dispatchers.getOrInsertComputed(
       offer.queue,

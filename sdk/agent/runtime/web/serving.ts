@@ -105,15 +105,17 @@ function checked(value: unknown, handler: Handler, ctx: Context): unknown {
   const status = value instanceof Response ? value.status : 0;
   if (status >= 500 && handler.cancellation !== undefined)
     throw handler.cancellation.caughtByFramework;
-  // They give 404 if a route returns nothing, which it may do after ctx.reply.
-  const isFailure = status >= 400 && status !== 404;
-  if (isFailure && hasAnswered && isDurable(ctx)) return failAfterAnswer(status, handler);
+  const isUnreported = status >= 400 && hasAnswered && (handler.earlyStatus ?? 0) < 400;
+  if (isUnreported && isDurable(ctx)) return failAfterAnswer(value as Response, handler);
   if (value instanceof Response || hasAnswered) return value;
   throw new TypeError(`fetch must return a Response, not ${value === null ? value : typeof value}`);
 }
 
-/** No client gets this status, so only a dead letter can report it. The failure has its own turn, which keeps the effects of the app. */
-async function failAfterAnswer(status: number, handler: Handler): Promise<never> {
+/** No client gets this response, so only a dead letter can report it. The failure has its own turn, which keeps the effects of the app. */
+async function failAfterAnswer(response: Response, handler: Handler): Promise<void> {
+  const { status } = response;
+  // This is what Hono makes of a route that returns nothing, as it may have done after ctx.reply.
+  if (status === 404 && (await response.text()) === "404 Not Found") return;
   await handler.sending;
   await nextTurn(handler);
   throw new Error(

@@ -71,8 +71,9 @@ class QueueServer:
                 if not self._may_pass(error, was_admitted):
                     raise error
                 failures = 1 if was_admitted else failures + 1
-                if failures == 2:
-                    log.warning("%s: can't reach a node, and keeps trying: %s", self._queue, error.message)
+                # The reason may change, so this repeats about once a minute.
+                if failures % 100 == 2:
+                    log.warning("%s: can't serve, and keeps trying: %s", self._queue, error.message)
                 delay = min(BACKOFF_MAX, BACKOFF_FIRST * 2 ** min(failures - 1, 16))
                 await self._connection.transport.sleep(delay * random.uniform(0.5, 1), self._scope)
         except ClosedError:

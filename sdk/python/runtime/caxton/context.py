@@ -180,6 +180,7 @@ class Context:
 
     def reply(self, content, **options) -> None:
         handlers.reply(self._handler, content, options)
+        self._handler.early_status = str((options.get("headers") or {}).get("http-status", "200"))
 
     def write(self, content) -> None:
         handlers.write(self._handler, content)

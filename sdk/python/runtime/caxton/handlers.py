@@ -34,7 +34,7 @@ _CUT_OFF = (
 
 
 class Handler:
-    __slots__ = ("failed", "is_cancelled", "is_of_app", "message", "number", "replied", "resumed", "stopping", "task")
+    __slots__ = ("early_status", "failed", "is_cancelled", "is_of_app", "message", "number", "replied", "resumed", "stopping", "task")
 
     def __init__(self, message=None):
         self.message = message
@@ -45,6 +45,8 @@ class Handler:
         # The number that the host has given to the handler, 0 until a turn ends while it is open.
         self.number = 0
         self.replied = False
+        # HTTP status of the reply that `ctx.reply` has sent.
+        self.early_status = "200"
         # True if the agent's ASGI application answers the message.
         self.is_of_app = False
         # The stream that `ctx.resume` has named. The response may name no other.

@@ -25,7 +25,7 @@ import {
   FLAG_WANTS_REPLY,
 } from "../../message/envelope-codes.ts";
 import { AT_CORRELATION, findHeader } from "../../message/envelope.ts";
-import { isServerError, STREAM_MS_HEADER } from "../../message/web-headers.ts";
+import { isServerError, RESUME_HEADER, STREAM_MS_HEADER } from "../../message/web-headers.ts";
 import { Handler, isHandlingTick, rootOf } from "../state/actor.ts";
 import type { Actor } from "../state/actor.ts";
 import { statusIn } from "../state/answered-webhooks.ts";
@@ -130,7 +130,7 @@ export function keepFailedRetry(
   if (!wasDeadLetter(handler.flags) || actor.agent.isEphemeral) return;
   if (!supports(state.clusterVersion, "lettersAfterReplies")) return;
   const status = statusIn(reply);
-  const isCut = findHeader(reply, 0, STREAM_MS_HEADER) !== undefined;
+  const isCut = [RESUME_HEADER, STREAM_MS_HEADER].every((name) => findHeader(reply, 0, name));
   if (!isCut && !/^[45]\d\d$/.test(status)) return;
   const code = isCut || isServerError(status) ? "AGENT_FAILED" : "AGENT_REFUSED";
   const reason = `the response to the retry ${isCut ? "has exceeded streamMs" : `has the status ${status}`}`;

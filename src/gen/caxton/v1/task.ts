@@ -1506,8 +1506,8 @@ export const TaskServiceService = {
    * - stops reading while a result waits for memory. It ends the stream with OVERLOADED if too many results wait, or if they
    *   wait for this stream's result, which is too slow.
    * - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
-   * - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
-   *   its rights. It takes no compression.
+   * - ends the stream with NOT_READY when it stops or the cluster version lacks tasks, and with UNAUTHENTICATED or
+   *   PERMISSION_DENIED when the caller has lost its rights. It takes no compression.
    *
    * A client library:
    * 1. sends a request with `held` every `heartbeat_ms`, also if the list is empty.
@@ -1581,8 +1581,8 @@ export interface TaskServiceServer extends UntypedServiceImplementation {
    * - stops reading while a result waits for memory. It ends the stream with OVERLOADED if too many results wait, or if they
    *   wait for this stream's result, which is too slow.
    * - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
-   * - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
-   *   its rights. It takes no compression.
+   * - ends the stream with NOT_READY when it stops or the cluster version lacks tasks, and with UNAUTHENTICATED or
+   *   PERMISSION_DENIED when the caller has lost its rights. It takes no compression.
    *
    * A client library:
    * 1. sends a request with `held` every `heartbeat_ms`, also if the list is empty.
@@ -1632,8 +1632,8 @@ export interface TaskServiceClient extends Client {
    * - stops reading while a result waits for memory. It ends the stream with OVERLOADED if too many results wait, or if they
    *   wait for this stream's result, which is too slow.
    * - ends the leases 5 s after the stream has broken if `lease_ms` is 0, unless the program opens another stream.
-   * - ends the stream with NOT_READY when it stops, and with UNAUTHENTICATED or PERMISSION_DENIED when the caller has lost
-   *   its rights. It takes no compression.
+   * - ends the stream with NOT_READY when it stops or the cluster version lacks tasks, and with UNAUTHENTICATED or
+   *   PERMISSION_DENIED when the caller has lost its rights. It takes no compression.
    *
    * A client library:
    * 1. sends a request with `held` every `heartbeat_ms`, also if the list is empty.

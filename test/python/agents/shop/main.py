@@ -112,7 +112,7 @@ async def parcel(tasks: BackgroundTasks, ctx: Ctx):
 
 @app.post("/letters/{end}")
 async def letter(end: str, ctx: Ctx):
-    ctx.reply("accepted")
+    ctx.reply("accepted", headers={"http-status": "404" if end == "refuses" else "202"})
     await asyncio.sleep(0.001)
     raise KeyError("stamp") if end == "raises" else HTTPException(404)
 

@@ -176,8 +176,9 @@ public final class TaskServer implements AutoCloseable {
         finish(null);
       } else if (reason instanceof CaxtonException ours && mayPass(ours, wasAdmitted)) {
         leases.forgetWrites();
-        if (++failures == 2) {
-          LOG.log(Level.WARNING, queue + ": can't reach a node, and keeps trying: " + ours);
+        // The reason may change, so this repeats about once a minute.
+        if (++failures % 100 == 2) {
+          LOG.log(Level.WARNING, queue + ": can't serve, and keeps trying: " + ours);
         }
         long delayMs = Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS << Math.min(failures - 1, 10));
         long jitteredMs = ThreadLocalRandom.current().nextLong(delayMs / 2, delayMs);
