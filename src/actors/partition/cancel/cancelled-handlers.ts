@@ -3,7 +3,8 @@
  *
  * Owns the deadlines of their grace periods. These are not logged, so a grace period begins again when the partition is opened.
  * 1. Until a handler's code has got the notice, each of its asks fails at once, unless it is shielded. Later asks are compensation.
- * 2. The grace period begins with the notice's turn. It is renewed until the actor has been able to run for a whole period.
+ * 2. The grace period begins with the notice's turn. It is renewed until the actor has been able to run for a whole period, and
+ *    until the code has got the failures of its cancelled asks.
  */
 import { MinHeap } from "../../../base/collections/heap.ts";
 import { SOURCE_SYSTEM } from "../../../storage/frame-codec.ts";
@@ -12,6 +13,7 @@ import { agentOf, plainAddress } from "../../message/address.ts";
 import {
   CANCELLED,
   encodeCancellationNotice,
+  FLAG_CANCELLATION,
   isCancellationNotice,
 } from "../../message/cancellation.ts";
 import { receiverOf } from "../../message/envelope.ts";
@@ -103,7 +105,8 @@ export class CancelledHandlers {
       const { actor, rootSeq } = this.#deadlines.pop()!;
       const handler = actor.handlers.get(rootSeq);
       if (handler === undefined) continue;
-      if (this.#interrupted.has(handler) || this.#isUnableToRun(actor)) {
+      const hadNoChance = this.#interrupted.has(handler) || hasCancelledAsk(actor, rootSeq);
+      if (hadNoChance || this.#isUnableToRun(actor)) {
         this.#startGrace(actor, rootSeq);
         continue;
       }
@@ -113,6 +116,13 @@ export class CancelledHandlers {
       host.control({ kind: "end-handlers", atMs: host.clock.nowMs(), ...fields });
     }
   }
+}
+
+/** Whether the failure of a cancelled ask still waits for its turn, in which the compensation would begin. */
+function hasCancelledAsk({ answers }: Actor, rootSeq: number): boolean {
+  return Iterator.from(answers).some(
+    (each) => each.rootSeq === rootSeq && (each.flags & FLAG_CANCELLATION) !== 0,
+  );
 }
 
 /** Names the work that ends with the handler, because an operator may have to complete its compensation. */

@@ -4,6 +4,7 @@ import { encodeCancellationRequest } from "../../../../src/actors/message/cancel
 import { writeCheckpoint } from "../../../../src/actors/partition/checkpoint/checkpoint-writer.ts";
 import { CLUSTER_VERSION } from "../../../../src/base/cluster-version.ts";
 import { compileAssemblyScript } from "../../../../src/compile/languages/assemblyscript.ts";
+import { deployFiles } from "../../../agents/probes.ts";
 import { MIB } from "../../../support/large-contents.ts";
 import { lettersIn, ShardDriver } from "../../../support/shard-driver.ts";
 import { agentBuilder, call, i32, i64, ModuleBuilder } from "../../../support/wasm-builder.ts";
@@ -162,6 +163,22 @@ test("a handler gets a whole grace period after its agent was suspended for most
   expect(lettersIn(driver)).toEqual([]);
   pass(driver, 201);
   expect(lettersIn(driver)).toMatchObject([CANCELLED]);
+});
+
+test("a compensation begins even if the node stalls for a grace period after each step", async () => {
+  const source = `export async function onMessage({ text }, ctx) {
+    if (text === "show") return ctx.state.getText("undone") ?? "no";
+    try { await ctx.event("never", { timeoutMs: ${DAY_MS} }).message; } finally { ctx.state.put("undone", "yes"); }
+  }`;
+  const wasm = await deployFiles(new Map([["index.ts", source]]));
+  const driver = sleepyShard([
+    { name: "probe", wasm, guestKind: "quickjs", spec: "cancelGraceMs: 100" },
+  ]);
+  driver.submit(ANNA, "waits", { id: "running" });
+  driver.settle();
+  driver.onStep = () => void (driver.nowMs += 200);
+  expect(cancel(driver, "running")).toBe("stopping");
+  expect([driver.ask(ANNA, "show")?.text, lettersIn(driver)]).toEqual(["yes", []]);
 });
 
 describe("a compensation", () => {
