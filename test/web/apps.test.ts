@@ -208,14 +208,14 @@ describe("an app of Hono", () => {
     },
   );
 
-  test("a status after an early response is a failure if the client has had none", async () => {
-    for (const path of ["202/nothing", "401/401", "202/404", "202/500"])
+  test("a status after an early response is a failure unless the client has seen it", async () => {
+    for (const path of ["202/nothing", "401/401", "202/404", "409/500"])
       await node.fetch(`hono/early/${path}`, { method: "POST", body: path });
     const agent = { namespace: "default", agent: "hono" };
     const letters = async () => (await node.client.deadLetters.listDeadLetters(agent)).deadLetters;
     await expect
       .poll(async () => (await letters()).map(({ message }) => String(message!.content)))
-      .toEqual(["202/404", "202/500"]);
+      .toEqual(["202/404", "409/500"]);
   });
 
   test.each([

@@ -105,7 +105,8 @@ function checked(value: unknown, handler: Handler, ctx: Context): unknown {
   const status = value instanceof Response ? value.status : 0;
   if (status >= 500 && handler.cancellation !== undefined)
     throw handler.cancellation.caughtByFramework;
-  const isUnreported = status >= 400 && hasAnswered && (handler.earlyStatus ?? 0) < 400;
+  // After an early error status, only a status that stands for an exception is news.
+  const isUnreported = hasAnswered && status >= ((handler.earlyStatus ?? 0) < 400 ? 400 : 500);
   if (isUnreported && isDurable(ctx)) return failAfterAnswer(value as Response, handler);
   if (value instanceof Response || hasAnswered) return value;
   throw new TypeError(`fetch must return a Response, not ${value === null ? value : typeof value}`);

@@ -122,8 +122,9 @@ class _Exchange:
                 _log.error("%s %s has raised an exception", scope["method"], scope["raw_path"].decode(), exc_info=error)
             if self._handler.is_cancelled and (sender.status or 0) >= _SERVER_ERROR:
                 raise RuntimeError(f"the app has answered with the status {sender.status}")
-            has_accepted = self._has_replied_early and not self._handler.early_status.startswith(("4", "5"))
-            if has_accepted and (sender.status or 0) >= _CLIENT_ERROR:
+            # After an early error status, only a status that stands for an exception is news.
+            status_min = _SERVER_ERROR if self._handler.early_status.startswith(("4", "5")) else _CLIENT_ERROR
+            if self._has_replied_early and (sender.status or 0) >= status_min:
                 await self._fail_after_response(RuntimeError(f"the app has sent the status {sender.status} after ctx.reply"))
             if not sender.ended.is_set():
                 raise RuntimeError("the app has returned before the end of its response")
