@@ -208,6 +208,7 @@ describe("an app of FastAPI", () => {
   test.each([
     ["raises", "'stamp'"],
     ["answers", "status 404 after ctx.reply"],
+    ["breaks", "status 507 after ctx.reply"],
   ])("leaves a dead letter for an error after an early reply: %s", async (end, reason) => {
     expect((await shop("/letters/refuses", { method: "POST" })).status).toBe(404);
     expect(await textOf(shop(`/letters/${end}`, { method: "POST" }))).toBe("accepted");

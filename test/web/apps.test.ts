@@ -208,7 +208,7 @@ describe("an app of Hono", () => {
     },
   );
 
-  test("a status after an early response is a failure unless the client has seen it", async () => {
+  test("a status after an early response is a failure from 400, or from 500 after an error status", async () => {
     for (const path of ["202/nothing", "401/401", "202/404", "409/500"])
       await node.fetch(`hono/early/${path}`, { method: "POST", body: path });
     const agent = { namespace: "default", agent: "hono" };

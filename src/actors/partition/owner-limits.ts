@@ -115,8 +115,9 @@ export class OwnerLimits {
     const { ports, clock } = this.#processor;
     if (this.#reportPeriod.isDue(clock.elapsedMs())) this.#evictions.clear();
     const receiver = receiverOf(envelope);
-    const earlier = this.#evictions.get(agentOf(receiver)) ?? 0;
-    this.#evictions.set(agentOf(receiver), earlier + 1);
+    const agent = agentOf(receiver);
+    const earlier = this.#evictions.get(agent) ?? 0;
+    this.#evictions.set(agent, earlier + 1);
     if (earlier > NAMED_MAX) return;
     const named = `evicted the dead letter of the message ${idOf(envelope)} (${code}), ${EVICTED}`;
     ports.logError(receiver, earlier < NAMED_MAX ? named : UNNAMED);

@@ -101,11 +101,11 @@ function withBase(location: string, { message }: Handler): string {
 
 function checked(value: unknown, handler: Handler, ctx: Context): unknown {
   const hasAnswered = handler.replied || handler.sending !== undefined;
-  // Frameworks such as Hono turn each error into such a status, also the cancellation and the failure of a compensation.
   const status = value instanceof Response ? value.status : 0;
+  // Frameworks such as Hono turn each error into such a status, also the cancellation and the failure of a compensation.
   if (status >= 500 && handler.cancellation !== undefined)
     throw handler.cancellation.caughtByFramework;
-  // After an early error status, only a status that stands for an exception is news.
+  // After an early error status, only a status from 500 is a new failure: frameworks send it for an exception.
   const isUnreported = hasAnswered && status >= ((handler.earlyStatus ?? 0) < 400 ? 400 : 500);
   if (isUnreported && isDurable(ctx)) return failAfterAnswer(value as Response, handler);
   if (value instanceof Response || hasAnswered) return value;

@@ -112,9 +112,9 @@ async def parcel(tasks: BackgroundTasks, ctx: Ctx):
 
 @app.post("/letters/{end}")
 async def letter(end: str, ctx: Ctx):
-    ctx.reply("accepted", headers={"http-status": "404" if end == "refuses" else "202"})
+    ctx.reply("accepted", headers={"http-status": "404" if end in ("refuses", "breaks") else "202"})
     await asyncio.sleep(0.001)
-    raise KeyError("stamp") if end == "raises" else HTTPException(404)
+    raise KeyError("stamp") if end == "raises" else HTTPException(507 if end == "breaks" else 404)
 
 
 @app.post("/mails", status_code=202)

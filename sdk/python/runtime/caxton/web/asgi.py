@@ -122,7 +122,7 @@ class _Exchange:
                 _log.error("%s %s has raised an exception", scope["method"], scope["raw_path"].decode(), exc_info=error)
             if self._handler.is_cancelled and (sender.status or 0) >= _SERVER_ERROR:
                 raise RuntimeError(f"the app has answered with the status {sender.status}")
-            # After an early error status, only a status that stands for an exception is news.
+            # After an early error status, only a status from 500 is a new failure: frameworks send it for an exception.
             status_min = _SERVER_ERROR if self._handler.early_status.startswith(("4", "5")) else _CLIENT_ERROR
             if self._has_replied_early and (sender.status or 0) >= status_min:
                 await self._fail_after_response(RuntimeError(f"the app has sent the status {sender.status} after ctx.reply"))
