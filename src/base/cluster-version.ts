@@ -120,11 +120,20 @@ export function supports(version: number, feature: ClusterFeature): boolean {
   return version >= SINCE[feature];
 }
 
-/** Throws CLUSTER_VERSION_TOO_OLD if the version lacks the feature. `subject` begins the error's text. */
-export function requireFeature(version: number, feature: ClusterFeature, subject: string): void {
-  if (supports(version, feature)) return;
+/** Returns CLUSTER_VERSION_TOO_OLD if the version lacks the feature. `subject` begins the error's text. */
+export function missingFeature(
+  version: number,
+  feature: ClusterFeature,
+  subject: string,
+): CaxtonError | undefined {
+  if (supports(version, feature)) return undefined;
   const text = `${subject} needs cluster version ${SINCE[feature]}, and the cluster has version ${version}.`;
-  throw new CaxtonError("CLUSTER_VERSION_TOO_OLD", text);
+  return new CaxtonError("CLUSTER_VERSION_TOO_OLD", text);
+}
+
+export function requireFeature(version: number, feature: ClusterFeature, subject: string): void {
+  const error = missingFeature(version, feature, subject);
+  if (error !== undefined) throw error;
 }
 
 /** Throws STORAGE_FORMAT_NEWER if this release does not support the version. `subject` begins the error's text. */

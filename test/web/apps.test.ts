@@ -175,6 +175,27 @@ describe("an app of Hono", () => {
     },
   );
 
+  test("a request that fails leaves one dead letter, also if its work of waitUntil fails then", async () => {
+    const code = `
+      export default {
+        async fetch(request, ctx, execution) {
+          execution.waitUntil(ctx.sleep(1e9).catch(() => ctx.send("default/nobody", "")));
+          await ctx.sleep(1);
+          throw new Error("no paper");
+        },
+      };`;
+    const agent = "failing-twice";
+    await node.deploy(agent, code, { http: [ANY_ROUTE], attemptsMax: 1 });
+    await node.fetch(`${agent}/`, { method: "POST" });
+    const isReport = (line: object) =>
+      /failing-twice/.test(JSON.stringify(line)) && /waitUntil has/.test(JSON.stringify(line));
+    await until(() => node.server.log().some(isReport));
+    const list = await node.client.deadLetters.listDeadLetters({ namespace: "default", agent });
+    expect(list.deadLetters).toMatchObject([
+      { reason: expect.stringContaining("no paper") as string },
+    ]);
+  });
+
   test.each([
     ["refusal", 'throw new TerminalError("unreadable")', "AGENT_REFUSED", "0"],
     ["page", 'return new Response("", { status: 422 })', "AGENT_FAILED", "1"],
@@ -209,13 +230,13 @@ describe("an app of Hono", () => {
   );
 
   test("a status after an early response is a failure from 400, or from 500 after an error status", async () => {
-    for (const path of ["202/nothing", "401/401", "202/404", "409/500"])
+    for (const path of ["202/nothing", "401/401", "202/404", "202/endless", "409/500"])
       await node.fetch(`hono/early/${path}`, { method: "POST", body: path });
     const agent = { namespace: "default", agent: "hono" };
     const letters = async () => (await node.client.deadLetters.listDeadLetters(agent)).deadLetters;
     await expect
       .poll(async () => (await letters()).map(({ message }) => String(message!.content)))
-      .toEqual(["202/404", "409/500"]);
+      .toEqual(["202/404", "202/endless", "409/500"]);
   });
 
   test.each([

@@ -7,7 +7,7 @@ import type {
   QueueOperations,
 } from "../../actors/contract/index.ts";
 import { plainAddress } from "../../actors/message/index.ts";
-import { SINCE, supports } from "../../base/cluster-version.ts";
+import { missingFeature, supports } from "../../base/cluster-version.ts";
 import { maxOf, sum } from "../../base/collections/long-lists.ts";
 import { CaxtonError, ERRORS } from "../../base/errors.ts";
 import { ProgramLink } from "./program-link.ts";
@@ -31,10 +31,9 @@ export class QueueAdmin implements QueueOperations {
 
   serve(offer: ProgramOffer, events: ProgramEvents): ProgramSession {
     // Retryable, because programs often start together with a new cluster, whose version rises only when all nodes run.
-    if (!supports(this.#ports.clusterVersion(), "tasks")) {
-      const text = `Serving a queue needs cluster version ${SINCE.tasks}. ${ERRORS.CLUSTER_VERSION_TOO_OLD.hint}`;
-      throw new CaxtonError("NOT_READY", text);
-    }
+    const old = missingFeature(this.#ports.clusterVersion(), "tasks", "Serving a queue");
+    if (old !== undefined)
+      throw new CaxtonError("NOT_READY", `${old.message} ${ERRORS[old.code].hint}`);
     const dispatcher = this.#dispatchers.getOrInsertComputed(
       offer.queue,
       (queue) => new QueueDispatcher(this.#ports, queue, () => this.#dispatchers.delete(queue)),

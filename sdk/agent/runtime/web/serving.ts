@@ -3,6 +3,7 @@ import type { Context } from "caxton";
 import { CANCELLED_CODE } from "../ask-error.ts";
 import { onCancel } from "../cancellation.ts";
 import { type Handler, HandlerEnded, leaveDeadLetter } from "../handlers.ts";
+import { host } from "../host.ts";
 import { wrapsCode } from "../interrupted.ts";
 import { log } from "../log.ts";
 import { type App, web } from "../requests.ts";
@@ -115,8 +116,10 @@ function checked(value: unknown, handler: Handler, ctx: Context): unknown {
 /** No client gets this response, so only a dead letter can report it. The failure has its own turn, which keeps the effects of the app. */
 async function failAfterAnswer(response: Response, handler: Handler): Promise<void> {
   const { status } = response;
+  const body = response.bodyUsed ? new Uint8Array() : takeContent(response);
+  if (!(body instanceof Uint8Array)) body.cancel();
   // This is what Hono makes of a route that returns nothing, as it may have done after ctx.reply.
-  if (status === 404 && (await response.text()) === "404 Not Found") return;
+  else if (status === 404 && host.decode(body) === "404 Not Found") return;
   await handler.sending;
   await nextTurn(handler);
   throw new Error(

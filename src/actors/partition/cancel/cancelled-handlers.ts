@@ -3,8 +3,8 @@
  *
  * Owns the deadlines of their grace periods. These are not logged, so a grace period begins again when the partition is opened.
  * 1. Until a handler's code has got the notice, each of its asks fails at once, unless it is shielded. Later asks are compensation.
- * 2. The grace period begins with the notice's turn. It is renewed until the actor has been able to run for a whole period, and
- *    until the code has got the failures of its cancelled asks.
+ * 2. The grace period begins when the code has got the notice and the failures of those asks. It is renewed until the actor has been
+ *    able to run for a whole period.
  */
 import { MinHeap } from "../../../base/collections/heap.ts";
 import { SOURCE_SYSTEM } from "../../../storage/frame-codec.ts";
@@ -58,18 +58,20 @@ export class CancelledHandlers {
       if (!isCancelled) continue;
       const isNotice = (each: PendingMessage): boolean =>
         each.rootSeq === rootSeq && isCancellationNotice(each.bytes, each.offset);
-      if (!Iterator.from(actor.answers).some(isNotice)) this.#startGrace(actor, rootSeq);
-      else this.#unaware.getOrInsert(actor, new Set()).add(rootSeq);
+      if (Iterator.from(actor.answers).some(isNotice))
+        this.#unaware.getOrInsert(actor, new Set()).add(rootSeq);
+      if (isFullyTold(actor, rootSeq)) this.#startGrace(actor, rootSeq);
     }
     this.#failAsks(actor);
   }
 
   /** Called when a turn has been applied, if the actor has open handlers. */
-  afterTurn(actor: Actor, { rootSeq, bytes, offset }: PendingMessage): void {
+  afterTurn(actor: Actor, { rootSeq, flags, bytes, offset }: PendingMessage): void {
+    if ((flags & FLAG_CANCELLATION) !== 0 && isFullyTold(actor, rootSeq))
+      this.#startGrace(actor, rootSeq);
     const unaware = this.#unaware.get(actor);
     if (unaware === undefined) return;
-    if (isCancellationNotice(bytes, offset) && unaware.delete(rootSeq))
-      this.#startGrace(actor, rootSeq);
+    if (isCancellationNotice(bytes, offset)) unaware.delete(rootSeq);
     for (const seq of unaware) if (!actor.handlers.has(seq)) unaware.delete(seq);
     if (unaware.size === 0) this.#unaware.delete(actor);
     else this.#failAsks(actor);
@@ -105,8 +107,7 @@ export class CancelledHandlers {
       const { actor, rootSeq } = this.#deadlines.pop()!;
       const handler = actor.handlers.get(rootSeq);
       if (handler === undefined) continue;
-      const hadNoChance = this.#interrupted.has(handler) || hasCancelledAsk(actor, rootSeq);
-      if (hadNoChance || this.#isUnableToRun(actor)) {
+      if (this.#interrupted.has(handler) || this.#isUnableToRun(actor)) {
         this.#startGrace(actor, rootSeq);
         continue;
       }
@@ -118,9 +119,9 @@ export class CancelledHandlers {
   }
 }
 
-/** Whether the failure of a cancelled ask still waits for its turn, in which the compensation would begin. */
-function hasCancelledAsk({ answers }: Actor, rootSeq: number): boolean {
-  return Iterator.from(answers).some(
+/** Whether neither the notice nor the failure of a cancelled ask still waits for its turn, in which a compensation may begin. */
+function isFullyTold({ answers }: Actor, rootSeq: number): boolean {
+  return !Iterator.from(answers).some(
     (each) => each.rootSeq === rootSeq && (each.flags & FLAG_CANCELLATION) !== 0,
   );
 }
