@@ -230,13 +230,20 @@ describe("an app of Hono", () => {
   );
 
   test("a status after an early response is a failure from 400, or from 500 after an error status", async () => {
-    for (const path of ["202/nothing", "401/401", "202/404", "202/endless", "409/500"])
+    for (const path of [
+      "202/nothing",
+      "401/401",
+      "202/404",
+      "202/endless",
+      "409/500",
+      "behind-middleware",
+    ])
       await node.fetch(`hono/early/${path}`, { method: "POST", body: path });
     const agent = { namespace: "default", agent: "hono" };
     const letters = async () => (await node.client.deadLetters.listDeadLetters(agent)).deadLetters;
     await expect
       .poll(async () => (await letters()).map(({ message }) => String(message!.content)))
-      .toEqual(["202/404", "202/endless", "409/500"]);
+      .toEqual(["202/404", "202/endless", "409/500", "behind-middleware"]);
   });
 
   test.each([

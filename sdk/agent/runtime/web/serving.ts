@@ -119,7 +119,7 @@ async function failAfterAnswer(response: Response, handler: Handler): Promise<vo
   const body = response.bodyUsed ? new Uint8Array() : takeContent(response);
   if (!(body instanceof Uint8Array)) body.cancel();
   // This is what Hono makes of a route that returns nothing, as it may have done after ctx.reply.
-  else if (status === 404 && host.decode(body) === "404 Not Found") return;
+  if (status === 404 && body instanceof Uint8Array && host.decode(body) === "404 Not Found") return;
   await handler.sending;
   await nextTurn(handler);
   throw new Error(

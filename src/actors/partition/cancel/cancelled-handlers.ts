@@ -119,7 +119,7 @@ export class CancelledHandlers {
   }
 }
 
-/** Whether neither the notice nor the failure of a cancelled ask still waits for its turn, in which a compensation may begin. */
+/** Whether the code has got the notice and the failures of all its cancelled asks. */
 function isFullyTold({ answers }: Actor, rootSeq: number): boolean {
   return !Iterator.from(answers).some(
     (each) => each.rootSeq === rootSeq && (each.flags & FLAG_CANCELLATION) !== 0,
