@@ -9,6 +9,8 @@
 import { hashAddressText, partitionOf } from "../../src/actors/message/address.ts";
 import { FLAG_CLIENT, FLAG_WANTS_REPLY } from "../../src/actors/message/envelope-codes.ts";
 import { decodeMessage, encodeEnvelope } from "../../src/actors/message/envelope.ts";
+import type { Actor } from "../../src/actors/partition/state/actor.ts";
+import type { PartitionState } from "../../src/actors/partition/state/partition-state.ts";
 import type { SeededRandom } from "../../src/base/random.ts";
 import { EPHEMERAL, TEMPORARY } from "./agents.ts";
 import type { Coverage } from "./coverage.ts";
@@ -87,6 +89,8 @@ export interface ClientPorts {
   at(partition: number): SimNode | undefined;
   /** Returns a node of a cluster that passes calls to the owners of partitions. */
   entrance(): SimNode | undefined;
+  /** Returns the awake actors, and copies of the sleeping ones. */
+  actorsIn(state: PartitionState): Actor[];
   /** Whether an operator retried the dead letter of the message. Repeats then get the outcome of the retry. */
   isRetried(token: string): boolean;
 }
@@ -267,7 +271,11 @@ export class Clients {
 
   /** Returns true if the actor's open handlers wait for a message that may never come. */
   private waitsForNobody({ partition, receiver }: Request): boolean {
-    const actor = this.ports.at(partition)?.processor(partition)?.state.actorByAddress(receiver);
+    const state = this.ports.at(partition)?.processor(partition)?.state;
+    if (state === undefined) return false;
+    const actor =
+      state.actorByAddress(receiver) ??
+      this.ports.actorsIn(state).find(({ address }) => address === receiver);
     if (actor === undefined || !actor.revision.manifest.reentrant) return false;
     const { handlers, asks, timers, pendingMessages } = actor;
     return handlers.size > 0 && asks.size + timers.size + pendingMessages === 0;

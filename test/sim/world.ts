@@ -74,6 +74,7 @@ export class World {
       ...parts("clients"),
       at,
       entrance: () => this.cluster.entrance(),
+      actorsIn,
       isRetried: (token) => retried.has(token),
     });
     this.sends = new SendStream(parts("sends"));
