@@ -234,6 +234,7 @@ describe("an app of Hono", () => {
       "202/nothing",
       "401/401",
       "202/404",
+      "202/page",
       "202/endless",
       "409/500",
       "behind-middleware",
@@ -243,7 +244,7 @@ describe("an app of Hono", () => {
     const letters = async () => (await node.client.deadLetters.listDeadLetters(agent)).deadLetters;
     await expect
       .poll(async () => (await letters()).map(({ message }) => String(message!.content)))
-      .toEqual(["202/404", "202/endless", "409/500", "behind-middleware"]);
+      .toEqual(["202/404", "202/page", "202/endless", "409/500", "behind-middleware"]);
   });
 
   test.each([
