@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { CHATS } from "./harness/chat-agents.ts";
 import { STORAGES } from "./harness/nats-storage.ts";
 import { SLEEPER_KINDS } from "./harness/sleeper-agent.ts";
+import { PROGRAMS } from "./scenarios/peer-workerd.ts";
 import { SIZING_KINDS } from "./scenarios/sizing.ts";
 
 /** The last release without batches and shared templates. */
@@ -247,6 +248,13 @@ export const peer = {
     default: join(homedir(), ".cache/caxton-bench"),
     describe: "folder for downloaded packages",
   },
+} as const;
+
+export const workerd = {
+  ...peer,
+  programs: { array: true, choices: PROGRAMS, default: PROGRAMS, describe: "programs to measure" },
+  warmUps: { type: "number", default: 3, describe: "rounds that are not measured" },
+  rounds: { type: "number", default: 3, describe: "measurements of each server" },
 } as const;
 
 export const tasks = {

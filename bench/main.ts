@@ -27,6 +27,7 @@ import { native } from "./scenarios/native.ts";
 import { neighbours } from "./scenarios/neighbours.ts";
 import { outside } from "./scenarios/outside.ts";
 import { peerRestate } from "./scenarios/peer-restate.ts";
+import { peerWorkerd } from "./scenarios/peer-workerd.ts";
 import { realAgents } from "./scenarios/real-agents.ts";
 import { recover } from "./scenarios/recover.ts";
 import { remoteAsk } from "./scenarios/remote-ask.ts";
@@ -187,6 +188,12 @@ const SCENARIOS = [
     (options) => consoles(ofRing(options)),
   ),
   scenario("peer-restate", "the same work on Caxton and on Restate", flags.peer, peerRestate),
+  scenario(
+    "peer-workerd",
+    "the same programs on Caxton and on Durable Objects",
+    flags.workerd,
+    peerWorkerd,
+  ),
   scenario("soak", "memory, latency and disk space over a long time", flags.soak, soak),
 ];
 

@@ -1,9 +1,10 @@
-/** The chats of `real-agents`, and the model that they call. */
+/** The chats of `real-agents` and `peer-workerd`, and the model that they call. */
 import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
-import { createServer } from "node:http";
+import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
+import { setTimeout as wait } from "node:timers/promises";
 import { installedPackages } from "../../test/python/installed-packages.ts";
 
 export const CHATS = ["openai", "ai", "agents", "python"] as const;
@@ -16,19 +17,26 @@ const PYTHON_PACKAGES =
   openai==3.76.1 pydantic==2.14.4 pydantic_core==2.50.5 sniffio==1.3.1 truststore==0.10.5 typing-inspection==0.4.5
   typing_extensions==4.16.0`.split(/\s+/);
 
+/** Time between the words of a streamed answer. */
+const WORD_MS = 15;
+
 export const QUESTION = "What should I pack for a week in Oslo in November?";
 
 /** Returns the model's answer to a conversation with this many questions. A lost history changes the answer. */
-export function answerTo(questions: number): string {
-  return `Answer ${questions}.${" Take a warm coat, boots and an umbrella.".repeat(8)}`;
+export function answerTo(questions: number, sentences = 8): string {
+  return `Answer ${questions}.${" Take a warm coat, boots and an umbrella.".repeat(sentences)}`;
 }
 
-/** Runs a stand-in for OpenAI's chat completions for the duration of `work`. It answers at once. */
-export async function withModel<T>(work: (url: string) => Promise<T>): Promise<T> {
+/** Runs a stand-in for OpenAI's chat completions for the duration of `work`. It answers at once, or word by word if it is asked to stream. */
+export async function withModel<T>(
+  work: (url: string) => Promise<T>,
+  sentences?: number,
+): Promise<T> {
   const server = createServer((request, response) => {
     void json(request).then((body) => {
-      const { messages } = body as { messages: { role: string }[] };
-      const content = answerTo(messages.filter(({ role }) => role === "user").length);
+      const { messages, stream } = body as { messages: { role: string }[]; stream?: boolean };
+      const content = answerTo(messages.filter(({ role }) => role === "user").length, sentences);
+      if (stream === true) return streamWords(response, content);
       const completion = {
         id: "c",
         object: "chat.completion",
@@ -38,7 +46,7 @@ export async function withModel<T>(work: (url: string) => Promise<T>): Promise<T
         usage: { prompt_tokens: 1, completion_tokens: 1, total_tokens: 2 },
       };
       response.setHeader("content-type", "application/json");
-      response.end(JSON.stringify(completion));
+      return void response.end(JSON.stringify(completion));
     });
   });
   // A connection that the model closes while an agent reuses it would fail that call.
@@ -52,8 +60,24 @@ export async function withModel<T>(work: (url: string) => Promise<T>): Promise<T
   }
 }
 
+/** Returns an event of a streamed completion. */
+export function chunkOf(choice: object): string {
+  return `data: ${JSON.stringify({ id: "1", choices: [{ index: 0, ...choice }] })}\n\n`;
+}
+
+export const STREAM_END = `${chunkOf({ delta: {}, finish_reason: "stop" })}data: [DONE]\n\n`;
+
+async function streamWords(response: ServerResponse, text: string): Promise<void> {
+  response.setHeader("content-type", "text/event-stream");
+  for (const content of text.split(/(?= )/)) {
+    response.write(chunkOf({ delta: { content } }));
+    await wait(WORD_MS);
+  }
+  response.end(STREAM_END);
+}
+
 /** Writes a chat into a new folder, with its packages and the model's real address. */
-export function writeChat(chat: Chat, folder: string, modelUrl: string): void {
+export function writeChat(chat: Chat | "routes", folder: string, modelUrl: string): void {
   const source = join(import.meta.dirname, `../agents/chat-${chat}`);
   mkdirSync(folder, { recursive: true });
   for (const file of readdirSync(source)) {

@@ -8,6 +8,7 @@ import { promisify } from "node:util";
 export const PEERS = {
   restate: { "@restatedev/restate-server": "1.7.12", "@restatedev/restate-sdk": "1.17.2" },
   dbos: { "@dbos-inc/dbos-sdk": "5.3.0" },
+  workerd: { workerd: "1.20270101.1" },
 } as const;
 const FETCH_TIMEOUT_MS = 600_000;
 

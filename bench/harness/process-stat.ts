@@ -1,5 +1,5 @@
 /** Reads the processor time and the memory of a process. Works on Linux; the result is NaN on other systems. */
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 
 /** Number of clock ticks per second in the files of /proc. It is the same on every Linux. */
 const TICKS_PER_SECOND = 100;
@@ -12,6 +12,15 @@ export function cpuSecondsOf(pid: number): number {
 /** Returns the user and system time of the main thread. */
 export function mainThreadCpuSecondsOf(pid: number): number {
   return cpuSecondsIn(`/proc/${pid}/task/${pid}/stat`);
+}
+
+/** Returns the user and system time of the running threads whose names begin with this text. */
+export function cpuSecondsByThread(pid: number, name: string): number {
+  if (process.platform !== "linux") return NaN;
+  return readdirSync(`/proc/${pid}/task`)
+    .map((id) => `/proc/${pid}/task/${id}`)
+    .filter((task) => readFileSync(`${task}/comm`, "latin1").startsWith(name))
+    .reduce((total, task) => total + cpuSecondsIn(`${task}/stat`), 0);
 }
 
 /** Returns the proportional set size, in which a page counts once however often it is mapped. */

@@ -8,6 +8,7 @@ import { WebSocket } from "ws";
 import { readAgent } from "../../cli/agent-source.ts";
 import { connect } from "../../sdk/client-ts/index.ts";
 import aiRelay from "../agents/relay-ai-ts/index.ts";
+import { chunkOf, STREAM_END } from "../harness/chat-agents.ts";
 import { percentile } from "../harness/percentile.ts";
 import type { Report } from "../harness/report.ts";
 import { ServerProcess } from "../harness/server-process.ts";
@@ -37,7 +38,7 @@ class Model {
   readonly server = createServer((asked, response) => {
     asked.resume();
     response.setHeader("content-type", "text/event-stream");
-    response.write(chunk({ delta: { role: "assistant", content: WORD } }));
+    response.write(chunkOf({ delta: { role: "assistant", content: WORD } }));
     this.#open.push(response);
   });
 
@@ -46,13 +47,8 @@ class Model {
   }
 
   finish(): void {
-    const end = `${chunk({ delta: {}, finish_reason: "stop" })}data: [DONE]\n\n`;
-    for (const response of this.#open.splice(0)) response.end(end);
+    for (const response of this.#open.splice(0)) response.end(STREAM_END);
   }
-}
-
-function chunk(choice: object): string {
-  return `data: ${JSON.stringify({ id: "1", choices: [{ index: 0, ...choice }] })}\n\n`;
 }
 
 export async function web(options: WebOptions): Promise<Measured> {

@@ -9,6 +9,7 @@ import { measureCaxton } from "../../bench/scenarios/tasks.ts";
 import { withCaxtonCounters } from "../../bench/harness/caxton-counters.ts";
 import type { Report } from "../../bench/harness/report.ts";
 import { measureCounters } from "../../bench/scenarios/peer-restate.ts";
+import { measureRound, withCaxtonPrograms } from "../../bench/scenarios/peer-workerd.ts";
 
 const MAIN = join(import.meta.dirname, "../../bench/main.ts");
 const run = promisify(execFile);
@@ -249,6 +250,24 @@ test("our side of a comparison with a peer, which is fetched for that alone", as
   expect(figures["batched_asks_per_second_best"]).toBeGreaterThan(0);
   expect(figures["sends_per_second_best"]).toBeGreaterThan(0);
   expect(figures["verified_sends"]).toBeGreaterThan(5000);
+});
+
+test("our side of the comparison with Durable Objects", async () => {
+  const data = join(directory, "programs");
+  const [counter, chat, stream] = await withCaxtonPrograms(
+    data,
+    async (server) =>
+      [
+        await measureRound(server, "counter", 0),
+        await measureRound(server, "chat", 0),
+        await measureRound(server, "stream", 0),
+      ] as const,
+  );
+  rmSync(data, { recursive: true });
+  expect([counter["turns"], chat["turns"]]).toEqual([1, 2]);
+  expect(counter["worker_ms"]).toBeGreaterThan(0);
+  expect(chat["gateway_ms"]).toBeGreaterThan(0);
+  expect(stream["pause_p99_ms"]).toBeGreaterThan(0);
 });
 
 test("our side of the comparison of tasks", async () => {
