@@ -188,12 +188,7 @@ const SCENARIOS = [
     (options) => consoles(ofRing(options)),
   ),
   scenario("peer-restate", "the same work on Caxton and on Restate", flags.peer, peerRestate),
-  scenario(
-    "peer-workerd",
-    "the same programs on Caxton and on Durable Objects",
-    flags.workerd,
-    peerWorkerd,
-  ),
+  scenario("peer-workerd", "CPU time of HTTP routes, against workerd", flags.workerd, peerWorkerd),
   scenario("soak", "memory, latency and disk space over a long time", flags.soak, soak),
 ];
 

@@ -1,7 +1,7 @@
 /** Counts how often a process waits for the disk to make data durable. */
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { constants, existsSync, readFileSync } from "node:fs";
+import { constants, readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 
 const CALLS = "fsync,fdatasync,write,writev,pwrite64,pwritev";
@@ -30,8 +30,11 @@ export async function syncsDuring(pid: number, work: () => Promise<unknown>): Pr
 }
 
 function isSynchronous(pid: number, fd: string): boolean {
-  const file = `/proc/${pid}/fdinfo/${fd}`;
-  if (!existsSync(file)) return false;
-  const flags = /^flags:\s+(\d+)/m.exec(readFileSync(file, "latin1"))![1]!;
-  return (Number.parseInt(flags, 8) & constants.O_DSYNC) !== 0;
+  try {
+    const flags = /^flags:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/fdinfo/${fd}`, "latin1"))![1]!;
+    return (Number.parseInt(flags, 8) & constants.O_DSYNC) !== 0;
+  } catch {
+    // A socket may be closed by now.
+    return false;
+  }
 }

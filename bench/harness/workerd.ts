@@ -1,20 +1,16 @@
 /** Runs a worker with the Durable Objects of its class `Programs` on workerd, with SQLite on the disk. */
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { mkdir, writeFile } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { build } from "esbuild";
-import { endsWithUs } from "./at-exit.ts";
-import { onServerCores } from "./pinning.ts";
+import { withProgram } from "./child.ts";
 
 /** The worker may call only this machine. */
 const CONFIG = `using Workerd = import "/workerd/workerd.capnp";
 const config :Workerd.Config = (
   services = [
     (name = "programs", worker = .programs),
-    (name = "objects", disk = (path = "objects", writable = true)),
+    (name = "objects", disk = (writable = true)),
     (name = "internet", network = (allow = ["local"])),
   ],
   sockets = [(name = "http", address = "127.0.0.1:0", http = (), service = "programs")],
@@ -38,19 +34,14 @@ export async function withWorkerd<T>(
   const outfile = join(directory, "worker.js");
   await build({ entryPoints: [worker], outfile, bundle: true, format: "esm" });
   const workerd = createRequire(join(packages, "package.json"))("workerd") as { default: string };
-  // The control messages name the port.
-  const command = [workerd.default, "serve", "config.capnp", "--control-fd=1"];
-  const [program, ...args] = onServerCores(command);
-  const child = spawn(program!, args, { cwd: directory, stdio: ["ignore", "pipe", "inherit"] });
-  const ended = endsWithUs(child);
-  try {
-    const failed = ended.then(() => Promise.reject(new Error("workerd has ended")));
-    const listening = once(createInterface(child.stdout), "line") as Promise<[string]>;
-    const [line] = await Promise.race([listening, failed]);
-    const { port } = JSON.parse(line) as { port: number };
-    return await work({ url: `http://127.0.0.1:${port}/`, pid: child.pid! });
-  } finally {
-    child.kill("SIGKILL");
-    await ended;
-  }
+  const objects = `--directory-path=objects=${join(directory, "objects")}`;
+  const config = join(directory, "config.capnp");
+  // The first control message names the port.
+  return withProgram(
+    [workerd.default, "serve", config, objects, "--control-fd=1"],
+    ({ ready, pid }) => {
+      const { port } = JSON.parse(ready) as { port: number };
+      return work({ url: `http://127.0.0.1:${port}/`, pid });
+    },
+  );
 }

@@ -2,13 +2,14 @@
  * Compares the CPU time of three programs behind HTTP routes on Caxton and on Durable Objects. The servers alternate on the
  * same core. Each answer is checked, and depends on all earlier requests to its actor.
  */
+import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import { readAgent } from "../../cli/agent-source.ts";
 import { connect } from "../../sdk/client-ts/index.ts";
-import { answerTo, withModel, writeChat } from "../harness/chat-agents.ts";
+import { answerTo, QUESTION, withModel, writeChat } from "../harness/chat-agents.ts";
 import { metricSums } from "../harness/metric-sums.ts";
 import { peerPackages, PEERS } from "../harness/peer-packages.ts";
-import { median, percentile } from "../harness/percentile.ts";
+import { percentile } from "../harness/percentile.ts";
 import {
   cpuSecondsByThread,
   cpuSecondsOf,
@@ -103,57 +104,58 @@ async function totalsOf(server: ServerProcess): Promise<Figures> {
 
 async function compare(
   servers: Record<"caxton" | "workerd", Server>,
-  { programs, warmUps, rounds, say }: WorkerdOptions,
+  options: WorkerdOptions,
 ): Promise<Measured> {
-  const samples = new Map<string, number[]>();
-  for (const program of programs) {
-    for (let round = -warmUps; round < rounds; round++) {
-      say(`${program}: ${round < 0 ? "warming up" : `round ${round + 1} of ${rounds}`}`);
-      for (const [side, server] of Object.entries(servers)) {
-        const measured = await measureRound(server, program, round);
-        if (round < 0) continue;
-        for (const [name, value] of Object.entries(measured))
-          samples.getOrInsert(`${program}_${side}_${name}`, []).push(value);
-      }
-    }
+  const figures: Figures = {};
+  const ratios: Figures = {};
+  for (const program of options.programs) {
+    const measured = await measureProgram(servers, program, options);
+    for (const [name, value] of Object.entries(measured)) figures[`${program}_${name}`] = value;
+    ratios[`${program}_cpu_to_workerd`] = measured["caxton_cpu_ms"]! / measured["workerd_cpu_ms"]!;
   }
-  const figures = Object.fromEntries([...samples].map(([name, all]) => [name, median(all)]));
   for (const [side, { url, pid }] of Object.entries(servers)) {
-    const syncs = await syncsDuring(pid, () => talk(`${url}synced`, "counter", SYNCED_REQUESTS));
+    const syncs = await syncsDuring(pid, () => talk(url, "counter", SYNCED_REQUESTS));
     figures[`${side}_syncs_per_lone_request`] = syncs / SYNCED_REQUESTS;
   }
-  const ratios = programs.map((program): [string, number] => [
-    `${program}_cpu_to_workerd`,
-    figures[`${program}_caxton_cpu_ms`]! / figures[`${program}_workerd_cpu_ms`]!,
-  ]);
-  const environment = { workerd_version: PEERS.workerd.workerd };
-  return { figures, ratios: Object.fromEntries(ratios), environment };
+  return { figures, ratios, environment: { workerd_version: PEERS.workerd.workerd } };
 }
 
-/** Runs a round with new actors. Returns its figures for each request. */
-export async function measureRound(
-  server: Server,
+/** Returns each server's figures for a request. They include what it does between its rounds, such as checkpoints. */
+export async function measureProgram(
+  servers: Readonly<Record<string, Server>>,
   program: Program,
-  round: number,
+  { warmUps, rounds, say }: Pick<WorkerdOptions, "warmUps" | "rounds" | "say">,
 ): Promise<Figures> {
-  const before = await server.totals();
-  const talks = Array.from({ length: ACTORS }, (_, actor) =>
-    talk(`${server.url}${program}-${round}-${actor}`, program, REQUESTS[program]),
-  );
-  const pausesMs = (await Promise.all(talks)).flat();
-  const used = Object.entries(await server.totals()).map(([name, total]): [string, number] => [
-    name,
-    (total - before[name]!) / (ACTORS * REQUESTS[program]),
-  ]);
-  const pauses = program === "stream" && { pause_p99_ms: percentile(pausesMs, 0.99) };
-  return { ...Object.fromEntries(used), ...pauses };
+  const sides = Object.entries(servers);
+  const round = async ({ url }: Server): Promise<number[]> => {
+    const talks = Array.from({ length: ACTORS }, () => talk(url, program, REQUESTS[program]));
+    return (await Promise.all(talks)).flat();
+  };
+  say(`${program}: warming up`);
+  for (let i = 0; i < warmUps; i++) for (const [, server] of sides) await round(server);
+  const before = await Promise.all(sides.map(([, server]) => server.totals()));
+  const pausesMs = sides.map((): number[][] => []);
+  for (let i = 1; i <= rounds; i++) {
+    say(`${program}: round ${i} of ${rounds}`);
+    for (const [k, [, server]] of sides.entries()) pausesMs[k]!.push(await round(server));
+  }
+  const requests = rounds * ACTORS * REQUESTS[program];
+  const figures: Figures = {};
+  for (const [k, [side, server]] of sides.entries()) {
+    for (const [name, total] of Object.entries(await server.totals()))
+      figures[`${side}_${name}`] = (total - before[k]![name]!) / requests;
+    if (program === "stream")
+      figures[`${side}_pause_p99_ms`] = percentile(pausesMs[k]!.flat(), 0.99);
+  }
+  return figures;
 }
 
 /** Sends requests to a new actor, one after the other. Returns the pauses between the chunks of each answer. */
-async function talk(url: string, program: Program, requests: number): Promise<number[]> {
+async function talk(base: string, program: Program, requests: number): Promise<number[]> {
+  const url = `${base}${randomUUID()}/${program}`;
   const pausesMs: number[] = [];
   for (let count = 1; count <= requests; count++) {
-    const response = await fetch(url, { method: "POST", body: program });
+    const response = await fetch(url, { method: "POST", body: QUESTION });
     let [text, lastMs] = ["", NaN];
     for await (const chunk of response.body as AsyncIterable<Uint8Array>) {
       const nowMs = performance.now();

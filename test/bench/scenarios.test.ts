@@ -9,7 +9,7 @@ import { measureCaxton } from "../../bench/scenarios/tasks.ts";
 import { withCaxtonCounters } from "../../bench/harness/caxton-counters.ts";
 import type { Report } from "../../bench/harness/report.ts";
 import { measureCounters } from "../../bench/scenarios/peer-restate.ts";
-import { measureRound, withCaxtonPrograms } from "../../bench/scenarios/peer-workerd.ts";
+import { measureProgram, withCaxtonPrograms } from "../../bench/scenarios/peer-workerd.ts";
 
 const MAIN = join(import.meta.dirname, "../../bench/main.ts");
 const run = promisify(execFile);
@@ -254,20 +254,18 @@ test("our side of a comparison with a peer, which is fetched for that alone", as
 
 test("our side of the comparison with Durable Objects", async () => {
   const data = join(directory, "programs");
-  const [counter, chat, stream] = await withCaxtonPrograms(
-    data,
-    async (server) =>
-      [
-        await measureRound(server, "counter", 0),
-        await measureRound(server, "chat", 0),
-        await measureRound(server, "stream", 0),
-      ] as const,
-  );
+  const options = { warmUps: 0, rounds: 1, say: () => {} };
+  await withCaxtonPrograms(data, async (caxton) => {
+    const counter = await measureProgram({ caxton }, "counter", options);
+    expect(counter["caxton_turns"]).toBe(1);
+    const chat = await measureProgram({ caxton }, "chat", options);
+    for (const name of ["main_thread_ms", "worker_ms", "gateway_ms", "million_fuel"])
+      expect(chat[`caxton_${name}`], name).toBeGreaterThan(0);
+    const stream = await measureProgram({ caxton }, "stream", options);
+    expect(stream["caxton_turns"]).toBeGreaterThan(chat["caxton_turns"]!);
+    expect(stream["caxton_pause_p99_ms"]).toBeGreaterThan(0);
+  });
   rmSync(data, { recursive: true });
-  expect([counter["turns"], chat["turns"]]).toEqual([1, 2]);
-  expect(counter["worker_ms"]).toBeGreaterThan(0);
-  expect(chat["gateway_ms"]).toBeGreaterThan(0);
-  expect(stream["pause_p99_ms"]).toBeGreaterThan(0);
 });
 
 test("our side of the comparison of tasks", async () => {

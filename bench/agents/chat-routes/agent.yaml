@@ -5,6 +5,6 @@ metadata:
   description: The programs of peer-workerd.
 spec:
   http:
-    - { method: POST, path: "/{id}", key: "{id}", public: true, requestsMax: 1000 }
+    - { method: POST, path: "/{id}/{program}", key: "{id}", public: true, requestsMax: 1000 }
   egress:
     - { host: http://model.invalid, idempotent: true }

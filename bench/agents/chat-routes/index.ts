@@ -1,5 +1,15 @@
-import { type Memory, respond } from "./programs.ts";
+import type { ModelMessage } from "ai";
+import { respond, type Store } from "./programs.ts";
 
-const memory: Memory = { count: 0, messages: [] };
+let count = 0;
+const conversation: ModelMessage[] = [];
 
-export default { fetch: (request: Request): Promise<Response> => respond(request, memory) };
+const store: Store = {
+  increment: () => ++count,
+  append(message) {
+    conversation.push(message);
+    return conversation;
+  },
+};
+
+export default { fetch: (request: Request): Promise<Response> => respond(request, store) };
