@@ -149,16 +149,16 @@ function codeOf(names: readonly string[], name: string): number {
 function encoded(extensions: [number, Uint8Array][]): Uint8Array | undefined {
   if (extensions.length === 0) return undefined;
   // Sorts the extensions by tag, because the host accepts only this order.
-  extensions.sort(([a], [b]) => a - b);
-  const longest = extensions.reduce((max, [, value]) => Math.max(max, value.length), 0);
-  if (longest > EXTENSION_BYTES_MAX) {
-    const text = `a header or field of the message has ${longest} bytes`;
-    throw new RangeError(`${text}, more than ${EXTENSION_BYTES_MAX}`);
+  if (extensions.length > 1) extensions.sort((a, b) => a[0] - b[0]);
+  let size = 0;
+  for (const extension of extensions) {
+    const { length } = extension[1];
+    if (length > EXTENSION_BYTES_MAX) {
+      const text = `a header or field of the message has ${length} bytes`;
+      throw new RangeError(`${text}, more than ${EXTENSION_BYTES_MAX}`);
+    }
+    size += EXTENSION_HEADER_BYTES + length;
   }
-  const size = extensions.reduce(
-    (sum, [, value]) => sum + EXTENSION_HEADER_BYTES + value.length,
-    0,
-  );
   const bytes = new Uint8Array(size);
   let at = 0;
   for (const [tag, value] of extensions) {

@@ -171,8 +171,7 @@ export class IncomingMessage implements Message {
   get headers(): Readonly<Record<string, string>> {
     // Creates an object without a prototype, because a header may have the same name as a member of the prototype.
     const headers = Object.create(null) as Record<string, string>;
-    for (const at of this.find(TAG_HEADER)) {
-      const text = this.value(at);
+    for (const text of this.headerTexts()) {
       const end = text.indexOf("\0");
       headers[text.slice(0, end)] ??= text.slice(end + 1);
     }
@@ -182,11 +181,27 @@ export class IncomingMessage implements Message {
     return headers;
   }
 
-  /** Returns one header. Decodes only the headers whose names have the same length. The name must be ASCII. */
+  /** Returns each header as its name, a zero and its value. A call of the host is slow, so one decodes them all if it can. */
+  private headerTexts(): string[] {
+    const offsets = (this.headerOffsets ??= this.find(TAG_HEADER));
+    if (offsets.length === 0) return [];
+    const { extensionsAt, contentAt } = this.layout;
+    const all = this.decode(extensionsAt, contentAt);
+    // Offsets of bytes are those of characters only if no character has several bytes.
+    if (all.length !== contentAt - extensionsAt) return offsets.map((at) => this.value(at));
+    return offsets.map((at) => all.slice(at - extensionsAt, at - extensionsAt + this.length(at)));
+  }
+
+  /** Returns one header. Decodes only the headers whose names have the same length and last letter. The name must be ASCII. */
   header(name: string): string | undefined {
-    this.headerOffsets ??= this.find(TAG_HEADER);
-    for (const at of this.headerOffsets) {
-      if (this.envelope[at + name.length] !== 0) continue;
+    const offsets = (this.headerOffsets ??= this.find(TAG_HEADER));
+    const { envelope } = this;
+    const { length } = name;
+    const last = name.charCodeAt(length - 1);
+    // Iterators are slow in QuickJS.
+    for (let i = 0; i < offsets.length; i++) {
+      const at = offsets[i]!;
+      if (envelope[at + length] !== 0 || envelope[at + length - 1] !== last) continue;
       const text = this.value(at);
       if (text.startsWith(`${name}\0`)) return text.slice(name.length + 1);
     }
@@ -210,18 +225,21 @@ export class IncomingMessage implements Message {
   /** Returns the offsets of the values of all extensions with this tag. */
   private find(tag: number): number[] {
     const found: number[] = [];
+    const { envelope } = this;
+    const { extensionsAt, contentAt } = this.layout;
+    // Calls no method, because each request to a route passes this loop several times.
     for (
-      let at = this.layout.extensionsAt;
-      at < this.layout.contentAt;
-      at += 4 + this.length(at + 4)
+      let at = extensionsAt;
+      at < contentAt;
+      at += 4 + envelope[at + 2]! + 256 * envelope[at + 3]!
     ) {
-      if (this.layout.view.getUint8(at) === tag) found.push(at + 4);
+      if (envelope[at] === tag) found.push(at + 4);
     }
     return found;
   }
 
   private length(at: number): number {
-    return this.layout.view.getUint16(at - 2, true);
+    return this.envelope[at - 2]! + 256 * this.envelope[at - 1]!;
   }
 
   private value(at: number): string {
