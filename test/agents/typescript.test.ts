@@ -254,7 +254,7 @@ test("a message arrives as it was sent, or its sender gets an error", async () =
 test("headers are read right whatever their characters and lengths", async () => {
   const source = `export const onMessage = (m) => [m.headers, ["ab", "cb", "b"].map((name) => m.header(name) ?? null)];`;
   expect(await deploy("headed", new Map([["index.ts", source]]))).toBe(true);
-  // The length of a field is stored before it. 200 is no character in UTF-8, and 0xa9c3 is a character of two bytes.
+  // A field's length is stored before it, as two bytes. In UTF-8, those of 200 are invalid, and those of 0xa9c3 are "é".
   for (const ab of ["", "é😀", "x".repeat(200 - 3), "x".repeat(0xa9c3 - 3)]) {
     const headers = { ab, cb: "last" };
     const { reply } = await kernel.messages.ask({

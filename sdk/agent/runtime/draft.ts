@@ -149,7 +149,7 @@ function codeOf(names: readonly string[], name: string): number {
 function encoded(extensions: [number, Uint8Array][]): Uint8Array | undefined {
   if (extensions.length === 0) return undefined;
   // Sorts the extensions by tag, because the host accepts only this order.
-  if (extensions.length > 1) extensions.sort((a, b) => a[0] - b[0]);
+  extensions.sort((a, b) => a[0] - b[0]);
   let size = 0;
   for (const extension of extensions) {
     const { length } = extension[1];

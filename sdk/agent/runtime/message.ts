@@ -181,18 +181,18 @@ export class IncomingMessage implements Message {
     return headers;
   }
 
-  /** Returns each header as its name, a zero and its value. A call of the host is slow, so one decodes them all if it can. */
+  /** Returns each header as its name, a zero and its value. Calls of the host are slow, so it decodes all headers with a single call if it can. */
   private headerTexts(): string[] {
-    const offsets = (this.headerOffsets ??= this.find(TAG_HEADER));
+    const offsets = this.headerOffsets ?? this.find(TAG_HEADER);
     if (offsets.length === 0) return [];
     const { extensionsAt, contentAt } = this.layout;
     const all = this.decode(extensionsAt, contentAt);
-    // Offsets of bytes are those of characters only if no character has several bytes.
+    // No byte gives more than one UTF-16 unit, even an invalid one. So equal lengths mean that the offsets are equal too.
     if (all.length !== contentAt - extensionsAt) return offsets.map((at) => this.value(at));
     return offsets.map((at) => all.slice(at - extensionsAt, at - extensionsAt + this.length(at)));
   }
 
-  /** Returns one header. Decodes only the headers whose names have the same length and last letter. The name must be ASCII. */
+  /** Returns one header. Decodes only the headers whose names have the same length and last character. The name must be ASCII. */
   header(name: string): string | undefined {
     const offsets = (this.headerOffsets ??= this.find(TAG_HEADER));
     const { envelope } = this;
