@@ -268,6 +268,17 @@ test("headers are read right whatever their characters and lengths", async () =>
   }
 });
 
+test("a message that was read and then frozen still has its headers", async () => {
+  const source = `export const onMessage = (m) => m.id && Object.freeze(m).headers;`;
+  expect(await deploy("frozen", new Map([["index.ts", source]]))).toBe(true);
+  const headers = { a: "b" };
+  const { reply } = await kernel.messages.ask({
+    ...{ receiver: "default/frozen/a", contentType: "text/plain", headers },
+    content: Buffer.alloc(0),
+  });
+  expect(JSON.parse(Buffer.from(reply.content).toString())).toEqual(headers);
+});
+
 describe("a failure", () => {
   test("names the author's files", async () => {
     const { code, message } = await failure("fails", "throw oh dear");

@@ -183,11 +183,12 @@ export class IncomingMessage implements Message {
 
   /** Returns each header as its name, a zero and its value. Calls of the host are slow, so it decodes all headers with a single call if it can. */
   private headerTexts(): string[] {
+    // Does not store the offsets, because the program may have frozen the message.
     const offsets = this.headerOffsets ?? this.find(TAG_HEADER);
     if (offsets.length === 0) return [];
     const { extensionsAt, contentAt } = this.layout;
     const all = this.decode(extensionsAt, contentAt);
-    // No byte gives more than one UTF-16 unit, even an invalid one. So equal lengths mean that the offsets are equal too.
+    // No byte gives more than one UTF-16 unit, even an invalid one. So if the lengths are equal, each byte gave exactly one.
     if (all.length !== contentAt - extensionsAt) return offsets.map((at) => this.value(at));
     return offsets.map((at) => all.slice(at - extensionsAt, at - extensionsAt + this.length(at)));
   }
@@ -227,7 +228,7 @@ export class IncomingMessage implements Message {
     const found: number[] = [];
     const { envelope } = this;
     const { extensionsAt, contentAt } = this.layout;
-    // Calls no method, because each request to a route passes this loop several times.
+    // Repeats the code of length() to save a call, because this loop runs several times for each request to a route.
     for (
       let at = extensionsAt;
       at < contentAt;
