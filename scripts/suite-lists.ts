@@ -61,6 +61,12 @@ const usual = (project: string, elsewhere: readonly string[] = []): Tests => ({
   except: [...(SLOW_TESTS[project] ?? []), ...elsewhere],
 });
 
+/** Projects whose nodes share their build processes. In the others, such as `unit`, `crash` and `install`, each node starts its own. */
+export const SHARING_BUILDS: ReadonlySet<string> = new Set([
+  ...["access", "agents", "clients", "cluster-cases", "console", "history", "integration"],
+  ...["model", "python", "releases", "upgrade", "web"],
+]);
+
 /** The seed of the long runs. The summary has it with each command that fails. */
 const SEED = process.env["SUITES_SEED"] ?? String(randomInt(2 ** 31));
 

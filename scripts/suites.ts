@@ -24,7 +24,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { OTHER_FORMATS, RELEASES } from "../test/upgrade/versions.ts";
 import type { Count } from "./count-reporter.ts";
-import { filesOf, GROUPS, type Suite, SUITES } from "./suite-lists.ts";
+import { filesOf, GROUPS, SHARING_BUILDS, type Suite, SUITES } from "./suite-lists.ts";
 
 const NOTHING: Count = { passed: 0, failed: 0, skipped: [], failures: [] };
 const NAME_CHARS = 20;
@@ -85,6 +85,19 @@ async function prepareStarts(): Promise<boolean> {
   return true;
 }
 
+/** Resolves with the socket on which scripts/shared-builds.ts listens. It ends with this process. */
+async function startSharedBuilds(): Promise<string> {
+  const socket = join(scratch, "builds");
+  const child = spawn(process.execPath, [join(ROOT, "scripts/shared-builds.ts"), socket], {
+    stdio: ["pipe", "pipe", "inherit"],
+    env: { ...process.env, SUITES_BUNDLED_ROOT: ROOT, SUITES_BUILDS_SOCKET: undefined },
+  });
+  // Unlike `once`, this also ends if the process does.
+  for await (const _ of child.stdout) break;
+  child.unref();
+  return socket;
+}
+
 /** Completes a shallow clone that lacks earlier versions. If that fails, so do the suites that need them. */
 function fetchHistory(): void {
   const git = (...args: string[]) =>
@@ -112,6 +125,8 @@ async function run(
   [program, ...words]: readonly string[],
   options: { readonly natsServer: string | undefined; readonly output: number | "inherit" },
 ): Promise<number | undefined> {
+  const isSharing = "tests" in suite && SHARING_BUILDS.has(suite.tests.project);
+  const buildsSocket = isSharing ? await (sharedBuilds ??= startSharedBuilds()) : undefined;
   // A process group of its own, so that the processes the suite started end with it.
   const child = spawn(program!, words, {
     cwd: ROOT,
@@ -121,6 +136,7 @@ async function run(
       ...process.env,
       PATH: [join(ROOT, "node_modules/.bin"), process.env["PATH"] ?? "", ...TOOLS].join(":"),
       ...("tests" in suite && { SUITES_BUNDLED_ROOT: ROOT }),
+      SUITES_BUILDS_SOCKET: buildsSocket,
       ...(options.natsServer !== undefined && { CAXTON_NATS_SERVER: options.natsServer }),
       ...(suite.inMemory === true && memory !== undefined && { TMPDIR: memory }),
     },
@@ -232,6 +248,8 @@ for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.e
 const natsServer = suites.some(startsServers) ? findNatsServer() : undefined;
 // Stores into NODE_COMPILE_CACHE, which vitest.config.ts has set.
 const compiled = suites.some(startsServers) ? prepareStarts() : undefined;
+
+let sharedBuilds: Promise<string> | undefined;
 
 const tally = process.env["SUITES_TALLY"];
 // Tests may run this script too.

@@ -34,7 +34,8 @@ export const ENTRIES = {
 } as const;
 
 /** scripts/suites.ts sets the variable to the clone that it has just bundled, because threads and builds start faster from a bundle. */
-const HAS_BUNDLE = IS_BUNDLED || process.env["SUITES_BUNDLED_ROOT"] === ROOT;
+export const IS_BUNDLED_BY_SUITES = process.env["SUITES_BUNDLED_ROOT"] === ROOT;
+const HAS_BUNDLE = IS_BUNDLED || IS_BUNDLED_BY_SUITES;
 
 export function entryFile(name: keyof typeof ENTRIES): string {
   return join(ROOT, HAS_BUNDLE ? `lib/${name}.js` : ENTRIES[name]);

@@ -22,6 +22,7 @@ import { type BuildCgroup, nodeCgroup } from "../../base/cgroup/node-cgroup.ts";
 import type { NodeLimits } from "../../base/config/config-schema.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { BuildOutcome, BuildRequest, Interpreter } from "./build.ts";
+import { sharedBuild } from "./shared-builds.ts";
 
 export type BuildAnswer =
   | {
@@ -84,6 +85,8 @@ export class BuildProcesses {
   async run(request: BuildRequest): Promise<BuildOutcome> {
     await this.#turn();
     try {
+      const shared = sharedBuild(request);
+      if (shared !== undefined) return await shared;
       let idle = this.#idle.pop();
       while (idle?.isReusable === false) idle = this.#idle.pop();
       const process = idle ?? this.#start();

@@ -1,0 +1,43 @@
+/**
+ * Builds the deployments of all nodes that tests start, in build processes that stay warm. Each connection has one build.
+ * Usage: node scripts/shared-builds.ts SOCKET. It prints a line when it listens, and ends with its standard input.
+ */
+import { createServer, type Socket } from "node:net";
+import { buffer } from "node:stream/consumers";
+import { deserialize, serialize } from "node:v8";
+import { loadConfig } from "../src/base/config/config.ts";
+import { ensureError } from "../src/base/errors.ts";
+import { BuildProcesses } from "../src/compile/pipeline/build-processes.ts";
+import type { BuildOutcome, BuildRequest } from "../src/compile/pipeline/build.ts";
+
+const USUAL = loadConfig({}).limits;
+/** A process is replaced after a tenth of its CPU time, which with the usual limit is a few builds in Python. */
+const CPU_MS_MAX = 10 * USUAL.buildCpuMsMax;
+/** Each node enforces its own `buildsMax`. */
+const BUILDS_MAX = 64;
+
+/** By their limits, because some tests lower them. */
+const pools = new Map<string, BuildProcesses>();
+
+function build(request: BuildRequest): Promise<BuildOutcome> {
+  const { buildCpuMsMax: asked, buildMemoryBytesMax } = request.limits;
+  const buildCpuMsMax = asked < USUAL.buildCpuMsMax ? asked : CPU_MS_MAX;
+  const limits = { buildsMax: BUILDS_MAX, buildCpuMsMax, buildMemoryBytesMax };
+  const key = JSON.stringify(limits);
+  return pools.getOrInsertComputed(key, () => new BuildProcesses(limits)).run(request);
+}
+
+async function answer(socket: Socket): Promise<Buffer> {
+  const bytes = await buffer(socket.iterator({ destroyOnReturn: false }));
+  return serialize(await build(deserialize(bytes) as BuildRequest));
+}
+
+const server = createServer({ allowHalfOpen: true }, (socket) => {
+  // Tests kill nodes, also during their builds.
+  socket.on("error", () => socket.destroy());
+  void answer(socket)
+    .catch((error: unknown) => serialize(ensureError(error)))
+    .then((bytes) => socket.end(bytes));
+});
+server.listen(process.argv[2], () => console.log("listening"));
+process.stdin.once("end", () => process.exit()).resume();
