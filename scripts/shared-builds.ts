@@ -11,17 +11,18 @@ import { BuildProcesses } from "../src/compile/pipeline/build-processes.ts";
 import type { BuildOutcome, BuildRequest } from "../src/compile/pipeline/build.ts";
 
 const USUAL = loadConfig({}).limits;
-/** A process is replaced after a tenth of its CPU time, which with the usual limit is a few builds in Python. */
+/** A process is replaced after a tenth of its limit, which would otherwise be after a few builds in Python. */
 const CPU_MS_MAX = 10 * USUAL.buildCpuMsMax;
 /** Each node enforces its own `buildsMax`. */
 const BUILDS_MAX = 64;
 
-/** By their limits, because some tests lower them. */
+/** One pool for each set of limits, because some tests lower them. */
 const pools = new Map<string, BuildProcesses>();
 
 function build(request: BuildRequest): Promise<BuildOutcome> {
   const { buildCpuMsMax: asked, buildMemoryBytesMax } = request.limits;
-  const buildCpuMsMax = asked < USUAL.buildCpuMsMax ? asked : CPU_MS_MAX;
+  const isUsual = asked >= USUAL.buildCpuMsMax && buildMemoryBytesMax === USUAL.buildMemoryBytesMax;
+  const buildCpuMsMax = isUsual ? Math.max(asked, CPU_MS_MAX) : asked;
   const limits = { buildsMax: BUILDS_MAX, buildCpuMsMax, buildMemoryBytesMax };
   const key = JSON.stringify(limits);
   return pools.getOrInsertComputed(key, () => new BuildProcesses(limits)).run(request);

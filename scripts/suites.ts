@@ -85,17 +85,16 @@ async function prepareStarts(): Promise<boolean> {
   return true;
 }
 
-/** Resolves with the socket on which scripts/shared-builds.ts listens. It ends with this process. */
+/** Resolves with the socket on which scripts/shared-builds.ts listens. That script ends with this process. */
 async function startSharedBuilds(): Promise<string> {
   const socket = join(scratch, "builds");
   const child = spawn(process.execPath, [join(ROOT, "scripts/shared-builds.ts"), socket], {
     stdio: ["pipe", "pipe", "inherit"],
     env: { ...process.env, SUITES_BUNDLED_ROOT: ROOT, SUITES_BUILDS_SOCKET: undefined },
   });
-  // Unlike `once`, this also ends if the process does.
-  for await (const _ of child.stdout) break;
   child.unref();
-  return socket;
+  for await (const _ of child.stdout) return socket;
+  throw new Error("scripts/shared-builds.ts has ended before it listened.");
 }
 
 /** Completes a shallow clone that lacks earlier versions. If that fails, so do the suites that need them. */

@@ -401,7 +401,7 @@ describe("a deployment is refused", () => {
 test("a deployment that takes long holds up nothing else", async () => {
   const endless = new Map([["index.ts", "for (;;);"]]);
   let isDone = false;
-  // Ended with the node.
+  // Ends with the node, or at limits.buildCpuMsMax if builds are shared.
   void deploy("long", endless, { limits: { fuelPerDeployment: 1e12 } }).then(() => (isDone = true));
   expect(await deploy("other", typeScriptFixture())).toBe(true);
   expect((await kernel.agents.suspend("default", "other", "for a test")).status).toBe("suspended");

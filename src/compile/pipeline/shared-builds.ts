@@ -1,6 +1,6 @@
 /**
  * For tests: with SUITES_BUILDS_SOCKET, nodes pass their builds to scripts/shared-builds.ts. Tests start hundreds of nodes, and the
- * first build of a new build process takes ten times as long as a later one.
+ * first build of a new build process takes ten times as long as a later one. A shared build goes on when its node stops.
  */
 import { connect } from "node:net";
 import { buffer } from "node:stream/consumers";
@@ -13,7 +13,7 @@ const SOCKET = IS_BUNDLED_BY_SUITES ? process.env["SUITES_BUILDS_SOCKET"] : unde
 
 /** Returns undefined if builds are not shared. */
 export function sharedBuild(request: BuildRequest): Promise<BuildOutcome> | undefined {
-  if (SOCKET === undefined) return undefined;
+  if (SOCKET === undefined || SOCKET === "") return undefined;
   return buffer(connect(SOCKET).end(serialize(request))).then((bytes) => {
     const answer = deserialize(bytes) as BuildOutcome | Error;
     if (answer instanceof Error) throw answer;

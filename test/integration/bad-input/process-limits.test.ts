@@ -40,7 +40,10 @@ test("names the reason when its worker threads can't start", async () => {
 const LISTENERS = ["grpcPort", "httpPort", "restPort"] as const;
 
 test("a listener refuses connections when it has a quarter of the open files", async () => {
-  const server = await startServerProcess({ via: limited("-n 1024") });
+  const server = await startServerProcess({
+    via: limited("-n 1024"),
+    env: { SUITES_BUILDS_SOCKET: "" },
+  });
   for (const listener of LISTENERS) {
     const sockets = Array.from({ length: 300 }, () => connect(server[listener], "127.0.0.1"));
     for (const socket of sockets) socket.on("error", () => undefined);
