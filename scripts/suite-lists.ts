@@ -63,8 +63,7 @@ const usual = (project: string, elsewhere: readonly string[] = []): Tests => ({
 
 /** Projects whose nodes share their build processes. In the others, such as `unit`, `crash` and `install`, each node starts its own. */
 export const SHARING_BUILDS: ReadonlySet<string> = new Set([
-  ...["access", "agents", "clients", "cluster-cases", "console", "history", "integration"],
-  ...["model", "python", "releases", "upgrade", "web"],
+  ...["access", "agents", "cluster-cases", "history", "integration", "python", "releases", "web"],
 ]);
 
 /** The seed of the long runs. The summary has it with each command that fails. */
