@@ -11,7 +11,7 @@ import { BuildProcesses } from "../src/compile/pipeline/build-processes.ts";
 import type { BuildOutcome, BuildRequest } from "../src/compile/pipeline/build.ts";
 
 const USUAL = loadConfig({}).limits;
-/** A process is replaced after a tenth of its limit, which would otherwise be after a few builds in Python. */
+/** A process is replaced when it has used a tenth of its CPU time limit. With the default limit, a few builds in Python use that much. */
 const CPU_MS_MAX = 10 * USUAL.buildCpuMsMax;
 /** Each node enforces its own `buildsMax`. */
 const BUILDS_MAX = 64;
@@ -21,8 +21,10 @@ const pools = new Map<string, BuildProcesses>();
 
 function build(request: BuildRequest): Promise<BuildOutcome> {
   const { buildCpuMsMax: asked, buildMemoryBytesMax } = request.limits;
-  const isUsual = asked >= USUAL.buildCpuMsMax && buildMemoryBytesMax === USUAL.buildMemoryBytesMax;
-  const buildCpuMsMax = isUsual ? Math.max(asked, CPU_MS_MAX) : asked;
+  // A test that lowers the CPU limit or sets the memory limit keeps both, so that its processes are replaced as often as a node's.
+  const mayRaiseCpu =
+    asked >= USUAL.buildCpuMsMax && buildMemoryBytesMax === USUAL.buildMemoryBytesMax;
+  const buildCpuMsMax = mayRaiseCpu ? Math.max(asked, CPU_MS_MAX) : asked;
   const limits = { buildsMax: BUILDS_MAX, buildCpuMsMax, buildMemoryBytesMax };
   const key = JSON.stringify(limits);
   return pools.getOrInsertComputed(key, () => new BuildProcesses(limits)).run(request);

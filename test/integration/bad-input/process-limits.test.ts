@@ -42,6 +42,7 @@ const LISTENERS = ["grpcPort", "httpPort", "restPort"] as const;
 test("a listener refuses connections when it has a quarter of the open files", async () => {
   const server = await startServerProcess({
     via: limited("-n 1024"),
+    // Starts its own build process, to show that the open files are enough for that.
     env: { SUITES_BUILDS_SOCKET: "" },
   });
   for (const listener of LISTENERS) {
