@@ -1,5 +1,5 @@
 /** Subscribers, traces, NATS publishers and suspended agents while their partitions move to other nodes. */
-import { setImmediate } from "node:timers/promises";
+import { setTimeout as delay } from "node:timers/promises";
 import { jetstream } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
@@ -13,6 +13,12 @@ import { actorsOf, addToAll, clientOf, spreadOver } from "./clients.ts";
 const IDS = ["a", "b", "c"];
 /** Messages of a NATS publisher that are not acknowledged yet, for each actor. */
 const IN_FLIGHT = 10;
+/** Sends on a client's stream for each actor: in one round, and at most without an acknowledgement. */
+const [BURST, WINDOW] = [4, 200];
+/** The pause between the rounds of a load leaves CPU time to the move. */
+const PAUSE_MS = 20;
+/** A trace searches all logs, which may take longer than its default limit on a busy machine. */
+const SEARCH_MS = 120_000;
 
 let cluster: TestCluster;
 
@@ -37,71 +43,38 @@ const MOVES = [
   { name: "kill", away: () => cluster.kill("c"), back: () => cluster.add("c") },
 ];
 
+/** Resolves when the partitions have left node c and returned. Runs `meanwhile` in between. */
+type Move = (meanwhile?: () => Promise<void>) => Promise<void>;
+type Case = (name: string, move: Move) => Promise<void>;
+
 describe.each(MOVES)("over a $name of the owner", ({ name, away, back }) => {
-  /** Runs `meanwhile` when node c has lost its partitions. */
-  async function move(meanwhile?: () => Promise<void>): Promise<void> {
-    await away();
-    await spreadOver(through("a"), ["a", "b"]);
-    try {
-      await meanwhile?.();
-    } finally {
-      await back();
-      await spreadOver(through("a"), IDS);
-    }
-  }
-
-  /** Calls `round` with 1, 2, 3 and so on, until the partitions have moved and returned. Resolves with the last number. */
-  async function roundsDuringMove(round: (n: number) => Promise<unknown>): Promise<number> {
+  /** Runs the cases over the same move, which begins when all of them have asked for it. */
+  async function overOneMove(...cases: Case[]): Promise<void> {
     await spreadOver(through("a"), IDS);
-    let rounds = 0;
-    let isOver = false;
-    await round(++rounds);
-    const repeat = async (): Promise<void> => {
-      while (!isOver) await round(++rounds);
+    const waiting: Parameters<Move>[0][] = [];
+    const allWait = Promise.withResolvers<undefined>();
+    const moved = allWait.promise.then(async () => {
+      await away();
+      await spreadOver(through("a"), ["a", "b"]);
+      try {
+        for (const meanwhile of waiting) await meanwhile?.();
+      } finally {
+        await back();
+        await spreadOver(through("a"), IDS);
+      }
+    });
+    const move: Move = (meanwhile) => {
+      if (waiting.push(meanwhile) === cases.length) allWait.resolve(undefined);
+      return moved;
     };
-    await Promise.all([repeat(), move().finally(() => (isOver = true))]);
-    return rounds;
+    await Promise.all(cases.map((each) => each(name, move)));
   }
 
-  test("subscribers get each message once and in order", async () => {
-    const actors = actorsOf("adder", `subscribed-${name}`);
-    const endpoint = ["c", "b"].map((id) => cluster.node(id).server.endpoint);
-    const subscribers = [
-      await subscribe(clientOf(cluster.node("a"), { attemptsMax: Infinity })),
-      await subscribe(
-        clientOf(cluster.node("c"), { attemptsMax: Infinity, endpoint, inOrder: true }),
-      ),
-    ];
-    const sender = through("b");
-    const rounds = await roundsDuringMove((n) =>
-      Promise.all(actors.map((actor) => sender.send(actor, String(n)))),
-    );
-    // Reads what all three nodes have written into the logs.
-    subscribers.push(await subscribe(through("c"), subscribers[0]!.firstToken));
+  test("a trace has the steps before and after the move, and a suspended agent stays suspended, through every node", () =>
+    overOneMove(traceHasAllSteps, agentStaysSuspended));
 
-    const sent = Array.from({ length: rounds }, (_, i) => i + 1);
-    for (const subscriber of subscribers) {
-      await expect.poll(() => actors.map(subscriber.numbersFor)).toEqual(actors.map(() => sent));
-    }
-  });
-
-  test("the sends on a client's stream keep their order, and take effect once", async () => {
-    const actors = actorsOf("sequence", `streamed-${name}`);
-    const client = clientOf(cluster.node("b"), { attemptsMax: Infinity });
-    const sent: Promise<unknown>[] = [];
-    const last = await roundsDuringMove(async (n) => {
-      sent.push(Promise.all(actors.map((actor) => client.send(actor, `stream ${n}`))));
-      await Promise.all([sent.at(-200), setImmediate()]);
-    });
-    await Promise.all(sent);
-    for (const actor of actors) {
-      await client.ask(actor, "behind 1");
-      const { entry } = await client.state.getState({ address: actor, key: "stream" });
-      expect(Buffer.from(entry!.value).toString()).toBe(
-        `${last} ${last} ${(last * (last + 1)) / 2} 0`,
-      );
-    }
-  });
+  test("subscribers, a client's stream and a NATS publisher have each message once and in order", () =>
+    overOneMove(subscribersGetAll, streamKeepsOrder, publisherKeepsOrder));
 
   test("a subscriber resumes in the middle of the move, although nothing more is sent", async () => {
     await spreadOver(through("a"), IDS);
@@ -115,86 +88,143 @@ describe.each(MOVES)("over a $name of the owner", ({ name, away, back }) => {
     await away();
     await expectResumed().finally(back);
   });
-
-  test("a trace has the steps before and after the move, through every node", async () => {
-    await spreadOver(through("a"), IDS);
-    const actors = actorsOf("probe", `traced-${name}`);
-    const conversationId = `traced-${name}`;
-    const client = through("a");
-    const ids: string[] = [];
-    const askAround = async (): Promise<void> => {
-      for (const [i, actor] of actors.entries()) {
-        const question = `ask ${actors.at(i - 1)!} 30000 self`;
-        ids.push((await client.ask(actor, question, { conversationId })).id);
-      }
-    };
-    const expectTrace = async (id: string): Promise<void> => {
-      const { events, complete } = await through(id).messages.traceMessage({ conversationId });
-      const handled = events.filter(({ kind }) => kind === TraceEventKind.HANDLED);
-      const handledIds = handled.map(({ messageId }) => messageId);
-      expect(complete).toBe(true);
-      expect(handledIds.filter((each) => ids.includes(each)).sort()).toEqual(ids.toSorted());
-      // Each question of the client leads to a question to another actor, and to its reply.
-      expect(handled).toHaveLength(3 * ids.length);
-    };
-    await askAround();
-    await move(async () => {
-      await askAround();
-      await expectTrace("b");
-    });
-    await askAround();
-    for (const id of IDS) await expectTrace(id);
-  });
-
-  test("the messages of a NATS publisher keep their order", async () => {
-    const connection = await connect({ servers: cluster.nats.url });
-    onTestFinished(() => connection.close());
-    const publisher = jetstream(connection, { timeout: 30_000 });
-    const actors = actorsOf("sequence", `published-${name}`);
-    let last = 0;
-    const publishToAll = (): Promise<unknown>[] => {
-      const content = `nats ${++last}`;
-      const subjects = actors.map((actor) => `caxton.v1.send.${actor.replaceAll("/", ".")}`);
-      return subjects.map((subject) => publisher.publish(subject, content));
-    };
-    await roundsDuringMove(() =>
-      Promise.all(Array.from({ length: IN_FLIGHT }, publishToAll).flat()),
-    );
-
-    const client = through("c");
-    for (const address of actors) {
-      const received = async (): Promise<string> => {
-        const { entry } = await client.state.getState({ address, key: "nats" });
-        return Buffer.from(entry!.value).toString();
-      };
-      // The number of messages, the last one, their sum, and the number of those out of order.
-      await expect.poll(received).toBe(`${last} ${last} ${(last * (last + 1)) / 2} 0`);
-    }
-  });
-
-  test("an agent that was suspended through one node stays suspended on all", async () => {
-    await spreadOver(through("a"), IDS);
-    const key = `suspended-${name}`;
-    const actors = actorsOf("adder", key);
-    const expectSuspended = async (id: string): Promise<void> => {
-      const client = through(id);
-      const { agent } = await client.agents.getAgent({ namespace: "default", name: "adder" });
-      expect(agent!.status).toBe(AgentStatus.SUSPENDED);
-      for (const actor of actors) {
-        await expect(client.ask(actor, "1")).rejects.toMatchObject({ code: "AGENT_SUSPENDED" });
-      }
-    };
-    await through("c").agents.suspendAgent({ namespace: "default", name: "adder" });
-    for (const id of IDS) await expectSuspended(id);
-    for (const actor of actors) await through("a").send(actor, "1");
-    await move(() => expectSuspended("b"));
-    await expectSuspended("c");
-
-    await through("b").agents.resumeAgent({ namespace: "default", name: "adder" });
-    // The messages that were sent meanwhile have waited.
-    await addToAll(through("c"), key, 2);
-  });
 });
+
+/** Calls `round` with 1, 2, 3 and so on, until the partitions have moved and returned. Resolves with the last number. */
+async function roundsDuring(move: Move, round: (n: number) => Promise<unknown>): Promise<number> {
+  let rounds = 0;
+  let isOver = false;
+  await round(++rounds);
+  const repeat = async (): Promise<void> => {
+    while (!isOver) await Promise.all([round(++rounds), delay(PAUSE_MS)]);
+  };
+  await Promise.all([repeat(), move().finally(() => (isOver = true))]);
+  return rounds;
+}
+
+async function subscribersGetAll(name: string, move: Move): Promise<void> {
+  const actors = actorsOf("adder", `subscribed-${name}`);
+  const endpoint = ["c", "b"].map((id) => cluster.node(id).server.endpoint);
+  const subscribers = [
+    await subscribe(clientOf(cluster.node("a"), { attemptsMax: Infinity })),
+    await subscribe(
+      clientOf(cluster.node("c"), { attemptsMax: Infinity, endpoint, inOrder: true }),
+    ),
+  ];
+  const sender = through("b");
+  const rounds = await roundsDuring(move, (n) =>
+    Promise.all(actors.map((actor) => sender.send(actor, String(n)))),
+  );
+  // Reads what all three nodes have written into the logs.
+  subscribers.push(await subscribe(through("c"), subscribers[0]!.firstToken));
+
+  const sent = Array.from({ length: rounds }, (_, i) => i + 1);
+  for (const subscriber of subscribers) {
+    await expect.poll(() => actors.map(subscriber.numbersFor)).toEqual(actors.map(() => sent));
+  }
+}
+
+async function streamKeepsOrder(name: string, move: Move): Promise<void> {
+  const actors = actorsOf("sequence", `streamed-${name}`);
+  const client = clientOf(cluster.node("b"), { attemptsMax: Infinity });
+  const sent: Promise<unknown>[] = [];
+  await roundsDuring(move, async () => {
+    for (let i = 0; i < BURST; i++) {
+      const content = `stream ${sent.length + 1}`;
+      sent.push(Promise.all(actors.map((actor) => client.send(actor, content))));
+    }
+    await sent.at(-WINDOW);
+  });
+  const last = (await Promise.all(sent)).length;
+  for (const actor of actors) {
+    await client.ask(actor, "behind 1");
+    const { entry } = await client.state.getState({ address: actor, key: "stream" });
+    expect(Buffer.from(entry!.value).toString()).toBe(
+      `${last} ${last} ${(last * (last + 1)) / 2} 0`,
+    );
+  }
+}
+
+async function publisherKeepsOrder(name: string, move: Move): Promise<void> {
+  const connection = await connect({ servers: cluster.nats.url });
+  onTestFinished(() => connection.close());
+  const publisher = jetstream(connection, { timeout: 30_000 });
+  const actors = actorsOf("sequence", `published-${name}`);
+  let last = 0;
+  const publishToAll = (): Promise<unknown>[] => {
+    const content = `nats ${++last}`;
+    const subjects = actors.map((actor) => `caxton.v1.send.${actor.replaceAll("/", ".")}`);
+    return subjects.map((subject) => publisher.publish(subject, content));
+  };
+  await roundsDuring(move, () =>
+    Promise.all(Array.from({ length: IN_FLIGHT }, publishToAll).flat()),
+  );
+
+  const client = through("c");
+  for (const address of actors) {
+    const received = async (): Promise<string> => {
+      const { entry } = await client.state.getState({ address, key: "nats" });
+      return Buffer.from(entry!.value).toString();
+    };
+    // The number of messages, the last one, their sum, and the number of those out of order.
+    await expect.poll(received).toBe(`${last} ${last} ${(last * (last + 1)) / 2} 0`);
+  }
+}
+
+async function traceHasAllSteps(name: string, move: Move): Promise<void> {
+  const actors = actorsOf("probe", `traced-${name}`);
+  const conversationId = `traced-${name}`;
+  const client = through("a");
+  const ids: string[] = [];
+  const askAround = async (): Promise<void> => {
+    for (const [i, actor] of actors.entries()) {
+      const question = `ask ${actors.at(i - 1)!} 30000 self`;
+      ids.push((await client.ask(actor, question, { conversationId })).id);
+    }
+  };
+  const expectTrace = async (id: string): Promise<void> => {
+    const { messages } = clientOf(cluster.node(id), { timeoutMs: 2 * SEARCH_MS });
+    const { events, complete } = await messages.traceMessage({
+      conversationId,
+      timeoutMs: SEARCH_MS,
+    });
+    const handled = events.filter(({ kind }) => kind === TraceEventKind.HANDLED);
+    const handledIds = handled.map(({ messageId }) => messageId);
+    expect(complete).toBe(true);
+    expect(handledIds.filter((each) => ids.includes(each)).sort()).toEqual(ids.toSorted());
+    // Each question of the client leads to a question to another actor, and to its reply.
+    expect(handled).toHaveLength(3 * ids.length);
+  };
+  await askAround();
+  await move(async () => {
+    await askAround();
+    await expectTrace("b");
+  });
+  await askAround();
+  for (const id of IDS) await expectTrace(id);
+}
+
+async function agentStaysSuspended(name: string, move: Move): Promise<void> {
+  const key = `suspended-${name}`;
+  const actors = actorsOf("adder", key);
+  const expectSuspended = async (id: string): Promise<void> => {
+    const client = through(id);
+    const { agent } = await client.agents.getAgent({ namespace: "default", name: "adder" });
+    expect(agent!.status).toBe(AgentStatus.SUSPENDED);
+    for (const actor of actors) {
+      await expect(client.ask(actor, "1")).rejects.toMatchObject({ code: "AGENT_SUSPENDED" });
+    }
+  };
+  await through("c").agents.suspendAgent({ namespace: "default", name: "adder" });
+  for (const id of IDS) await expectSuspended(id);
+  for (const actor of actors) await through("a").send(actor, "1");
+  await move(() => expectSuspended("b"));
+  await expectSuspended("c");
+
+  await through("b").agents.resumeAgent({ namespace: "default", name: "adder" });
+  // The messages that were sent meanwhile have waited.
+  await addToAll(through("c"), key, 2);
+}
 
 /** Subscribes to the messages for adders, from now on or from a token. */
 async function subscribe(client: CaxtonClient, resumeToken = "") {
