@@ -16,8 +16,11 @@ import { until } from "../support/until.ts";
 import { PARTITIONS, PATIENTLY, REPEATING, spreadOver, statusAt } from "./clients.ts";
 
 const IDS = ["a", "b", "c"];
-const [ACTORS, ORDERS, TRANSFERS] = [20, 25, 20];
-const TOTAL = ACTORS * ORDERS * TRANSFERS;
+const [ACTORS, ORDERS, TRANSFERS] = [10, 25, 10];
+/** The transfers of one order of each actor. They are more than the two programs have slots. */
+const AT_ONCE = ACTORS * TRANSFERS;
+const TOTAL = ORDERS * AT_ONCE;
+const ORDERS_PER_FAULT = 3;
 
 async function startCluster() {
   const cluster = await TestCluster.start(IDS);
@@ -95,7 +98,7 @@ test(`${TOTAL} transfers take effect once while nodes, programs and the database
   const work = async (actor: number): Promise<void> => {
     for (let order = 0; order < ORDERS; order++) {
       // Leaves work for the later faults.
-      await until(() => faultsDone >= Math.floor(order / 3) - 1);
+      await until(() => faultsDone >= Math.floor(order / ORDERS_PER_FAULT));
       const first = (actor * ORDERS + order) * TRANSFERS;
       const inputs = Array.from({ length: TRANSFERS }, (_, i) => ({
         id: first + i,
@@ -123,7 +126,9 @@ test(`${TOTAL} transfers take effect once while nodes, programs and the database
   ];
   const disturb = async (): Promise<void> => {
     for (const [i, fault] of faults.entries()) {
-      await until(() => confirmed.length >= ((i + 1) * TOTAL) / (faults.length + 4));
+      await until(() => confirmed.length >= (i * ORDERS_PER_FAULT + 1) * AT_ONCE);
+      // The fault meets transfers that are under way.
+      expect(confirmed.length).toBeLessThan((i + 1) * ORDERS_PER_FAULT * AT_ONCE);
       await fault();
       faultsDone++;
     }
