@@ -10,6 +10,8 @@ import { metric } from "./crowded-node.ts";
 
 const ACTOR = "default/adder/a";
 const POLL = { timeout: 30_000 };
+const KILLED_BEFORE_READY =
+  /^Error: the server ended \(code null, signal SIGKILL\) before it was ready/;
 
 test("history survives a kill after a checkpoint, and expires when the agent asks for less", async () => {
   const directory = mkdtempSync(join(tmpdir(), "caxton-retention-"));
@@ -40,11 +42,18 @@ test("history survives a kill after a checkpoint, and expires when the agent ask
     await expect.poll(changed, POLL).toBeGreaterThanOrEqual(before + 4);
   }
   await server.kill("SIGTERM");
-  [server, wire] = await start({ CAXTON_FAULT_POINT: "log.before-trim" });
-  // The checkpoint that the message causes may end the server before the reply.
   const fourth = { receiver: ACTOR, id: "m4", contentType: "text/plain", content: bytes("1") };
-  await wire.ask(fourth).catch(() => undefined);
-  await server.ended;
+  await start({ CAXTON_FAULT_POINT: "log.before-trim" }).then(
+    async ([doomed, toDoomed]) => {
+      // The checkpoint that the message causes may end the server before the reply.
+      await toDoomed.ask(fourth).catch(() => undefined);
+      expect((await doomed.ended).signal).toBe("SIGKILL");
+    },
+    // On a slow machine, a checkpoint reaches the fault point before the server is ready.
+    (error: unknown) => {
+      expect(String(error)).toMatch(KILLED_BEFORE_READY);
+    },
+  );
 
   [server, wire] = await start();
   await wire.ask(fourth);
