@@ -50,6 +50,12 @@ async function deploy(
   return async (key, text) => (await client.ask(`default/${name}/${key}`, text)).text;
 }
 
+/** For tests with many actors: those of a compiled agent are much cheaper to put to sleep. */
+async function deployEcho(name: string): Promise<void> {
+  const source = { $case: "module", value: fixtureModule("echo") } as const;
+  await client.deploy({ manifest: manifest(name), source });
+}
+
 async function caxton(...args: string[]): Promise<string> {
   const { stdout, stderr } = await runCommand(args, { CAXTON_ENDPOINT: server.endpoint });
   return stdout + stderr;
@@ -187,13 +193,15 @@ test("lists sort by the last activity, across partitions and pages", async () =>
 });
 
 test("a deletion by prefix has a dry run, and deletes exactly these actors with their history", async () => {
-  const ask = await deploy("tenant");
+  await deployEcho("tenant");
   const gone = Array.from({ length: 1020 }, (_, i) => `ä 1/${i}`);
   const past = (key: string) =>
     caxton("actor", "history", `default/tenant/${key}`, "--until", "planted");
   for (const key of [gone[7]!, "b"])
     await client.ask(`default/tenant/${key}`, "add SECRET", { id: "planted" });
-  await Promise.all([...gone, "ä 10", "b"].map((key) => ask(key, "add SECRET")));
+  await Promise.all(
+    [...gone, "ä 10", "b"].map((key) => client.ask(`default/tenant/${key}`, "add SECRET")),
+  );
   const remove = (...more: string[]) =>
     caxton("actor", "delete", "tenant", "--key-prefix", ...more);
   expect(await remove("ä 1/", "--dry-run")).toContain("Found 1020 actors");
@@ -239,11 +247,13 @@ test("a deletion by prefix erases the dead letters and replies of ended actors",
 });
 
 test("a kill during a deletion by prefix leaves no history of the deleted actors", async () => {
-  await deploy("cut");
+  await deployEcho("cut");
   const addresses = Array.from({ length: 60 }, (_, i) => `default/cut/k${i}`);
   await Promise.all(
     addresses.map((address) => client.ask(address, "add SECRET", { id: "planted" })),
   );
+  const past = (address: string) => caxton("actor", "history", address, "--until", "planted");
+  expect(await past(addresses[0]!)).toContain("SECRET");
   await stop();
   await start(server.directory, { CAXTON_FAULT_POINT: "erasure.before-mark" });
   const request = { namespace: "default", agent: "cut", keyPrefix: "k" };
@@ -254,9 +264,7 @@ test("a kill during a deletion by prefix leaves no history of the deleted actors
   const interrupted = addresses.filter((address) => !left.includes(address));
   expect(interrupted.length).toBeGreaterThan(1);
   for (const address of interrupted)
-    await expect
-      .poll(() => caxton("actor", "history", address, "--until", "planted"), POLL)
-      .not.toContain("SECRET");
+    await expect.poll(() => past(address), POLL).not.toContain("SECRET");
 });
 
 test("an actor whose timers are lost with their blob can be deleted", async () => {

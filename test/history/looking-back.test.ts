@@ -281,41 +281,35 @@ describe("one moment", () => {
 });
 
 describe("actor replay", () => {
+  /** Has more turns than one chunk of the turn index, which holds 4,096. */
+  const long = "default/shop/long";
+
+  beforeAll(async () => {
+    for (let last = 500; last <= 5000; last += 500) {
+      // Turn 4,500 must be the planted message, so the ones next to it are not sent at the same time.
+      await Promise.all(Array.from({ length: 499 }, () => client.send(long, "add 1")));
+      await client.ask(long, last === 4500 ? "add -4501" : "add 1", { id: `m${last}` });
+    }
+  }, 300_000);
+
   test(
-    "finds a planted fault in turn 7,000 of 10,000 with one command",
+    "finds a planted fault in turn 4,500 of 5,000 with one command",
     { timeout: 300_000 },
     async () => {
-      const address = "default/shop/long";
-      for (let from = 1; from <= 10_000; from += 500) {
-        const batch = Array.from({ length: 500 }, (_, i) => from + i);
-        // Turn 7,000 must be this message, so the ones next to it are not sent at the same time.
-        const isPlanted = batch.at(-1) === 7000;
-        await Promise.all(batch.slice(0, -1).map(() => client.send(address, "add 1")));
-        await client.ask(address, isPlanted ? "add -7001" : "add 1", { id: `m${batch.at(-1)}` });
-      }
-      const { code, stdout } = await caxton(
-        "actor",
-        "replay",
-        address,
-        "--until",
-        "cart.total < 0",
-      );
+      const { code, stdout } = await caxton("actor", "replay", long, "--until", "cart.total < 0");
       expect(stdout).toMatch(
-        /^cart.total < 0 is true after:\nturn 7000 .*\n.* id m7000\n +\| add -7001\n/,
+        /^cart.total < 0 is true after:\nturn 4500 .*\n.* id m4500\n +\| add -4501\n/,
       );
       expect(code).toBe(EXIT.ok);
-      expect(await turnsOf(address, "--limit", "2")).toEqual([9999, 10_000]);
+      expect(await turnsOf(long, "--limit", "2")).toEqual([4999, 5000]);
     },
   );
 
   test("stops its work when the caller leaves", async () => {
-    const address = "default/shop/slow";
-    await Promise.all(Array.from({ length: 3000 }, () => client.send(address, "add 1")));
-    await client.ask(address, "add 1");
     const until = "(() => { let i = 0; while (i < 300000) i++; return false; })()";
     // More than the node runs at once, each of which would take a minute.
     for (let i = 0; i < 10; i++) {
-      const request = { address, until, eval: "1" };
+      const request = { address: long, until, eval: "1" };
       const first = async () => {
         for await (const { value } of client.history.replayActor(request))
           if (value) return value.step!.turn;

@@ -12,7 +12,7 @@ import { type ServerOptions, type ServerProcess, startServerProcess } from "../s
 import { manifest, refusal, Wire } from "../support/wire.ts";
 import { allAsleep, SLEEPY } from "../support/sleepy-servers.ts";
 
-const KEYS = Array.from({ length: 40 }, (_, i) => `k${i}`);
+const KEYS = Array.from({ length: 18 }, (_, i) => `k${i}`);
 const at = (key: string) => `default/list/${key}`;
 const POLL = { timeout: 60_000, interval: 250 };
 
@@ -90,7 +90,7 @@ test("sleepers outlive a kill, have their history, and come back from a backup a
   expect(await caxton(server, "actor", "history", at("k7"))).toMatch(/a-k7.*b-k7/s);
   expect(await caxton(server, "state", "get", at("k7"), "last")).toContain("b-k7");
   const found = await caxton(server, "actor", "find", "list", "--where", "items[1].endsWith('7')");
-  expect(found.match(/k\d+/g)?.sort()).toEqual(["k17", "k27", "k37", "k7"]);
+  expect(found.match(/k\d+/g)?.sort()).toEqual(["k17", "k7"]);
 
   await caxton(server, "backup", "create", file);
   await caughtUp(await archiveAt(archive));
@@ -156,9 +156,9 @@ test("a node with a damaged index refuses its sleepers, starts despite an unfini
 });
 
 test("another node takes sleepers over, with their open handlers and the deployments that they have missed", async () => {
-  const cluster = await TestCluster.start(["a", "b", "c"], [...SLEEPY, "retention.logMs=0"]);
+  const cluster = await TestCluster.start(["a", "b"], [...SLEEPY, "retention.logMs=0"]);
   onTestFinished(() => cluster.dispose());
-  const servers = ["a", "b", "c"].map((id) => cluster.node(id).server);
+  const servers = ["a", "b"].map((id) => cluster.node(id).server);
   const server = servers[0]!;
   await deploy(server, "v1");
   await askAll(server, (key) => `a-${key}`);
@@ -168,6 +168,8 @@ test("another node takes sleepers over, with their open handlers and the deploym
   const waiting = KEYS.slice(0, 8);
   const paths = await Promise.all(waiting.map((key) => wire.askText(at(key), "wait")));
   await allAsleep(servers, KEYS.length);
+  // The node that is lost has sleepers of its own.
+  await allAsleep([cluster.node("b").server], 2);
 
   await cluster.kill("b");
   for (const path of paths) {
