@@ -15,7 +15,8 @@ import { restore, startOffline } from "./restore-support.ts";
 const POLL = { timeout: 60_000, interval: 250 };
 const CONTENT = randomBytes(2 * MIB);
 const DIGEST = digestOf(CONTENT);
-const KEYS = ["a", "b", "c", "d"];
+/** Each agent has an actor in both partitions. A split moves all but `passer/d`. */
+const KEYS = ["a", "d"];
 const ROOMY = "storage.sizeBytesMax=536870912";
 
 async function start(directory: string, sets: readonly string[]) {

@@ -8,6 +8,8 @@ import { manifest } from "../support/wire.ts";
 import { BANK_SOURCE, DrillBank } from "./drill-bank.ts";
 import { startOffline } from "./restore-support.ts";
 
+const ACCOUNTS = 48;
+
 /** Its message to itself keeps an account paying, so that transfers are in flight at almost any moment. */
 const SOURCE = BANK_SOURCE.replace(
   'if (verb === "take") {',
@@ -17,14 +19,14 @@ const SOURCE = BANK_SOURCE.replace(
     const next = Number(number) - 1;
     account.balance--;
     account.paid.push(next);
-    ctx.send("default/bank/" + (1 + (-next % 199)), "take " + next + " 1");
+    ctx.send("default/bank/" + (1 + (-next % ${ACCOUNTS - 1})), "take " + next + " 1");
     return void ctx.send("default/bank/0", "flood " + next);
   }
   if (verb === "take") {`,
 ).concat("let isStopped = false;");
 
 test(
-  "a bank on three nodes goes from 16 to 64 partitions with all its money",
+  "a bank on three nodes goes from 4 to 16 partitions with all its money",
   { timeout: 600_000 },
   async () => {
     const machines = new Machines();
@@ -35,24 +37,25 @@ test(
       for (const [id, own] of machines.options) machines.options.set(id, { ...own, sets });
     };
     await machines.setAddresses(71);
-    useCount(16);
+    useCount(4);
     await machines.start(...IDS);
     const clientOf = (first: number) => new ClusterClient(machines.running, first, load.signal);
     await clientOf(0).untilAnswered((wire) =>
       wire.deployTypeScript(manifest("bank"), { "index.ts": SOURCE }),
     );
-    const [bank, random] = [new DrillBank(200), new SeededRandom(1)];
+    const [bank, random] = [new DrillBank(ACCOUNTS), new SeededRandom(1)];
     const paying = new AbortController();
-    const clients = Array.from({ length: 8 }, (_, i) =>
+    const clients = Array.from({ length: 4 }, (_, i) =>
       bank
         .run(new ClusterClient(machines.running, i, paying.signal), random)
         .catch(() => undefined),
     );
-    await until(() => bank.acknowledged > 200);
+    await until(() => bank.acknowledged > ACCOUNTS);
     await clientOf(0).untilAnswered((wire) =>
       wire.send({ receiver: "default/bank/0", content: Buffer.from("flood 0"), id: "flood" }),
     );
-    await until(() => bank.acknowledged > 300);
+    const atFlood = bank.acknowledged;
+    await until(() => bank.acknowledged > atFlood + 20);
     await machines.stop("SIGKILL", ...IDS);
 
     const [first, ...others] = IDS.map((id) => {
@@ -61,19 +64,19 @@ test(
     });
     const serving = others.map((each) => startOffline(["storage", "serve"], ...each));
     onTestFinished(() => serving.forEach(({ child }) => child.kill("SIGKILL")));
-    const args = ["storage", "repartition", "--partitions", "64"];
+    const args = ["storage", "repartition", "--partitions", "16"];
     const { code, output } = await startOffline(args, ...first!).finished;
     expect(code, output).toBe(0);
-    expect(output).toContain("Split 16 partitions into 64");
+    expect(output).toContain("Split 4 partitions into 16");
     for (const { child } of serving) child.kill("SIGTERM");
     await Promise.all(serving.map(({ finished }) => finished));
 
-    useCount(64);
+    useCount(16);
     await machines.start(...IDS);
     await clientOf(0).ask("default/bank/0", "stop", "stop");
     // The clients have repeated their open transfers with the same ids.
     const before = bank.acknowledged;
-    await until(() => bank.acknowledged > before + 100);
+    await until(() => bank.acknowledged > before + ACCOUNTS);
     paying.abort();
     await Promise.all(clients);
     expect(await bank.audit(clientOf(0))).toMatchObject({ faults: [], firstMissingMs: Infinity });

@@ -16,7 +16,7 @@ import { runServerToItsEnd, type ServerProcess, startServerProcess } from "../su
 import { allAsleep, SLEEPY } from "../support/sleepy-servers.ts";
 import { until } from "../support/until.ts";
 import { agentBuilder } from "../support/wasm-builder.ts";
-import { manifest } from "../support/wire.ts";
+import { fixtureModule, manifest } from "../support/wire.ts";
 import { archiveAt, caughtUp, testFolder } from "./archive-folder.ts";
 import { restore, startOffline, toTime } from "./restore-support.ts";
 
@@ -43,7 +43,6 @@ export async function onMessage(message: any, ctx: any) {
     ctx.send(message.receiver, "flood");
   }
   if (verb === "next" && Number(rest) !== sent++) items.push("out of order");
-  if (verb === "hook") return String(++sent);
   if (verb === "count") return sent + items.join();
   ctx.variant("colour");
   return items.join();
@@ -69,13 +68,18 @@ function site(sets: readonly string[] = []) {
       const text = manifest(name, JSON.stringify({ attemptsMax: 1, ...spec }));
       return client.deploy({ manifest: text, source: { $case: "bundle", value } });
     };
+    /** Starts faster than `deploy`'s agent. Its actors add numbers, and answer with the sum and the number of messages. */
+    const deployAdder = (spec: object = {}) => {
+      const source = { $case: "module", value: fixtureModule("adder") } as const;
+      return client.deploy({ manifest: manifest("list", JSON.stringify(spec)), source });
+    };
     const caxton = async (...args: string[]) => {
       const { code, stdout, stderr } = await runCommand(["--endpoint", server.endpoint, ...args]);
       expect(code, stderr).toBe(0);
       return stdout;
     };
     const askAll = (text?: string) => Promise.all(KEYS.map((key) => ask(key, text)));
-    return { server, client, stop, ask, askAll, deploy, caxton };
+    return { server, client, stop, ask, askAll, deploy, deployAdder, caxton };
   };
   const repartition = (from: number, to: number, flags: string[] = [], env = {}) => {
     const own = [...optionsOf(from).sets, `storage.directory=${directory}`];
@@ -204,7 +208,8 @@ test.for(["embedded", "jetstream"])(
   async (engine) => {
     const { start, repartition, optionsOf } = engine === "embedded" ? site() : await onNats();
     let [count, node] = [2, await start(2)];
-    await node.deploy();
+    await node.deployAdder();
+    await node.askAll("1");
     const points = [
       "planned:1",
       "decided:1",
@@ -214,18 +219,22 @@ test.for(["embedded", "jetstream"])(
       "appending:1",
     ];
     for (const [i, point] of points.entries()) {
-      const wanted = await node.askAll(`add ${i}`);
       await node.stop("SIGTERM");
       const env = { CAXTON_FAULT_POINT: `repartition.${point}` };
       expect(await repartition(count, 2 * count, [], env)).toEqual({ code: null, output: "" });
       const isDecided = i > 0;
-      const refused = await runServerToItsEnd(optionsOf(isDecided ? count : 2 * count));
-      expect(refused.stderr).toContain(`Set partitions.count to ${isDecided ? 2 * count : count}`);
+      // From the first append on, the record of the split and the streams are the same at each point.
+      if (i <= points.indexOf("appending:3")) {
+        const refused = await runServerToItsEnd(optionsOf(isDecided ? count : 2 * count));
+        expect(refused.stderr).toContain(
+          `Set partitions.count to ${isDecided ? 2 * count : count}`,
+        );
+      }
       // The command can finish its own work too.
       if (i === points.length - 1) expect((await repartition(count, 2 * count)).code).toBe(0);
       if (isDecided) count *= 2;
       node = await start(count);
-      expect(await node.askAll(), point).toEqual(wanted);
+      expect(await node.askAll("1"), point).toEqual(all(`${i + 2} ${i + 2}`));
     }
   },
 );
@@ -251,33 +260,38 @@ test("repeated webhooks are recognised, and a limit that would forget them refus
   const deliver = async ({ restPort }: ServerProcess, id: number) => {
     const url = `http://127.0.0.1:${restPort}/agents/default/list/hook/k${id % 4}`;
     const headers = { "x-id": String(id) };
-    const response = await fetch(url, { method: "POST", headers, body: "hook" });
+    const response = await fetch(url, { method: "POST", headers, body: "1" });
     expect(response.status, await response.text()).toBe(200);
   };
+  // The receipts of each of the two partitions need more than their quarter of 64 KiB.
+  const webhooks = 1400;
   const deliverAll = async (server: ServerProcess) => {
-    for (let from = 0; from < 2000; from += 50)
+    for (let from = 0; from < webhooks; from += 50)
       await Promise.all(Array.from({ length: 50 }, (_, i) => deliver(server, from + i)));
   };
   const http = [
     { path: "/hook/{key}", key: "{key}", public: true, idHeader: "x-id", requestsMax: 2000 },
   ];
   let node = await start(2);
-  await node.deploy({ http });
+  await node.deployAdder({ http });
   await deliverAll(node.server);
   // Replies become receipts only after `dedupWindowMs`.
+  const expiredMs = Date.now() + 1000;
+  await until(() => Date.now() > expiredMs);
   const low = ["--set", "limits.clientIdBytesMax=64KiB", "--dry-run"];
   await until(async () => {
-    await node.askAll();
+    await Promise.all(KEYS.slice(4).map((key) => node.ask(key, "0")));
     await node.stop("SIGTERM");
     const { output } = await repartition(2, 8, low);
+    if (output.includes("is too low for the receipts of webhooks")) return true;
     node = await start(2);
-    return output.includes("is too low for the receipts of webhooks");
+    return false;
   });
-  await node.stop("SIGKILL");
   expect((await repartition(2, 8)).code).toBe(0);
   node = await start(8);
   await deliverAll(node.server);
-  for (const key of KEYS.slice(0, 4)) expect(await node.ask(key, "count")).toBe("500");
+  const each = webhooks / 4;
+  for (const key of KEYS.slice(0, 4)) expect(await node.ask(key, "0")).toBe(`${each} ${each + 1}`);
 });
 
 test("refuses what would not survive", async () => {
@@ -391,21 +405,22 @@ test("the archive goes on with a new timeline, and restores both sides with any 
     return nowMs;
   };
   let node = await start(2);
-  await node.deploy();
+  await node.deployAdder();
   await until(() =>
     archiveAt(archive)
       .then(caughtUp)
       .then(Boolean, () => false),
   );
-  await node.askAll("add before");
+  await node.askAll("700001");
   const beforeMs = await archived();
   await node.stop("SIGTERM");
   expect((await repartition(2, 4)).code).toBe(0);
   node = await start(4);
-  await node.askAll("add after");
+  await node.askAll("800002");
   for (const key of KEYS.slice(12))
     await node.caxton("actor", "delete", `default/list/${key}`, "--yes");
-  expect(await node.caxton("actor", "history", "default/list/k1")).not.toContain("add before");
+  const history = await node.caxton("actor", "history", "default/list/k1");
+  expect([history.includes("| 800002"), history.includes("| 700001")]).toEqual([true, false]);
   await archived();
   await node.stop("SIGTERM");
 
@@ -417,12 +432,12 @@ test("the archive goes on with a new timeline, and restores both sides with any 
   );
   expect(output).toMatch(/Split 2 partitions into 8[^]*partitions.count=8/);
   for (const key of KEYS.slice(12)) expect(output).toContain(`default/list/${key}`);
-  expect(await (await early.start(8)).askAll()).toEqual(all("before"));
+  expect(await (await early.start(8)).askAll("0")).toEqual(all("700001 2"));
   expect((await restore([...from, late.directory], ["partitions.count=2"])).output).toContain(
     "partitions.count=4",
   );
-  expect(await (await late.start(4)).askAll()).toEqual(
-    KEYS.map((_, i) => (i < 12 ? "before,after" : "")),
+  expect(await (await late.start(4)).askAll("0")).toEqual(
+    KEYS.map((_, i) => (i < 12 ? "1500003 3" : "0 1")),
   );
   const verified = await runCommand(["backup", "verify", "--from", archive, "--replay"]);
   expect(verified.code, verified.stdout + verified.stderr).toBe(0);

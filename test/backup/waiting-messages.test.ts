@@ -14,12 +14,12 @@ import { manifest, Wire } from "../support/wire.ts";
 import { archiveAt, caughtUp, newestReader, testFolder } from "./archive-folder.ts";
 import { restore, startOffline, toTime } from "./restore-support.ts";
 
-const POLL = { timeout: 60_000 };
+const POLL = { timeout: 60_000, interval: 250 };
 
 /** Lists the first word of each message, and marks old work. */
 const SOURCE = `const seen = [];
 export function onMessage({ text, headers }, ctx) {
-  const [word, topic, content] = text.split(" ");
+  const [word, topic, content] = text.split(" ", 3);
   if (word === "seen") return seen.join();
   if (word === "emit") ctx.emit(topic, content);
   else seen.push(word + (headers["caxton-old-work"] ? "*" : "") + (headers["mark"] ?? ""));
@@ -84,13 +84,15 @@ async function timeOfCopy(url: string, isWanted: (copy: ArchivedCopy) => boolean
   await until(() => existsSync(join(url, "timelines")));
   const archive = await archiveAt(url);
   await caughtUp(archive);
-  await until(async () => {
+  const hasWantedCopy = async () => {
     const reader = await newestReader(archive);
     const base = (await reader.recordBases()).at(-1)!;
     let copy: ArchivedCopy | undefined;
     for await (const frame of reader.recordChanges(base, Date.now())) copy = frame.copy ?? copy;
     return copy !== undefined && isWanted(copy);
-  });
+  };
+  // Each look reads all copied messages.
+  await expect.poll(hasWantedCopy, { ...POLL, timeout: 300_000 }).toBe(true);
   const timeMs = Date.now();
   await until(async () => ((await lastObservation(url))?.begunMs ?? 0) > timeMs);
   await caughtUp(archive);
