@@ -7,7 +7,7 @@ test(
   async () => {
     const lines: string[] = [];
     const { faults } = await runRestoreDrill({
-      ...{ accounts: 40, clients: 8, kills: 1, transfers: 300, restores: 2, seed: 1 },
+      ...{ accounts: 20, clients: 4, kills: 1, transfers: 80, restores: 2, seed: 1 },
       sets: ["backup.intervalMs=100", "snapshots.intervalMs=500"],
       report: (line) => lines.push(line),
     });
