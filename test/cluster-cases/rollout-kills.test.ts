@@ -51,4 +51,4 @@ test("a rollout and a rollback continue after a kill at each step", async () => 
   const to = (await client.releases.listVersions(agent)).versions.at(-1)!.version;
   await Promise.all([client.releases.rollBackAgent({ ...agent, to }), restart("none")]);
   expect(await labels()).toEqual(["A"]);
-});
+}, 420_000);

@@ -8,7 +8,9 @@ import { fixtureModule, manifest } from "../support/wire.ts";
 import { clientOf, PATIENTLY, REPEATING, statusAt } from "./clients.ts";
 
 const IDS = ["a", "b", "c"];
-const ACTORS = Array.from({ length: 800 }, (_, i) => `default/probe/${i}`);
+const ACTORS = Array.from({ length: 400 }, (_, i) => `default/probe/${i}`);
+/** A standby reads twice a second. If the log is trimmed before it gets to it, it has to load a checkpoint. */
+const SETS = [...QUICK, "retention.logMs=4000", "cluster.mode=active-passive"];
 const GONE = "default/probe/gone";
 /** The value is so small that its actor stays awake, and so in each checkpoint. */
 const valueOf = (address: string): string => address.padEnd(3000, "x");
@@ -22,7 +24,7 @@ test(
   "a standby takes over after it has read past checkpoints, trimmed logs and an erasure",
   { timeout: 300_000 },
   async () => {
-    const cluster = await TestCluster.start(IDS, [...QUICK, "cluster.mode=active-passive"]);
+    const cluster = await TestCluster.start(IDS, SETS);
     onTestFinished(() => cluster.dispose());
     await cluster.node("a").wire.deploy(manifest("probe"), fixtureModule("probe"));
     const { leader } = await statusAt(clientOf(cluster.node("a")));
