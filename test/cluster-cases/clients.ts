@@ -10,6 +10,8 @@ export const PARTITIONS = 4;
 
 /** For waits that include elections of NATS servers. */
 export const PATIENTLY = { timeout: 90_000, interval: 100 };
+/** For waits on the cluster's status. Each look at it asks the NATS servers about all streams. */
+export const FOR_STATUS = { ...PATIENTLY, interval: 250 };
 /** For clients that repeat calls while the NATS servers elect leaders. */
 export const REPEATING = { attemptsMax: Infinity, timeoutMs: PATIENTLY.timeout };
 
@@ -44,7 +46,7 @@ export async function spreadOver(
     };
   };
   const wanted = { hasLeader: true, isEven: true, unsettled: [], incompleteCopies: [] };
-  await expect.poll(look, PATIENTLY).toEqual({ ...wanted, owners: ids.toSorted() });
+  await expect.poll(look, FOR_STATUS).toEqual({ ...wanted, owners: ids.toSorted() });
   return status;
 }
 

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { removeFolders, temporaryFolder } from "../integration/nats/support.ts";
 import { runServerToItsEnd } from "../support/server.ts";
 import { fixtureModule, manifest } from "../support/wire.ts";
-import { addToAll, clientOf, PATIENTLY, REPEATING, statusAt } from "./clients.ts";
+import { addToAll, clientOf, FOR_STATUS, PATIENTLY, REPEATING, statusAt } from "./clients.ts";
 import { IDS, Machines } from "./machines.ts";
 
 const FIVE = [...IDS, "d", "e"];
@@ -28,7 +28,7 @@ const remove = (node: string) => clientOf(machines.node("a")).cluster.removeNode
 
 async function whole(id = "a"): Promise<void> {
   const wanted = { incompleteCopies: [], storageUnavailable: false };
-  await expect.poll(() => status(id), PATIENTLY).toMatchObject(wanted);
+  await expect.poll(() => status(id), FOR_STATUS).toMatchObject(wanted);
 }
 
 test("names incomplete copies until the new nodes have all streams", async () => {
@@ -52,7 +52,7 @@ test("three empty nodes wait for a recovery from one of the other two, which kee
     machines.options.set(id, { directory: temporaryFolder(), logged });
   const replaced = machines.start("c", "d", "e");
   await expect.poll(() => log.join(), PATIENTLY).toContain("run 'caxton cluster recover'");
-  await expect.poll(() => status(), PATIENTLY).toMatchObject({ storageUnavailable: true });
+  await expect.poll(() => status(), FOR_STATUS).toMatchObject({ storageUnavailable: true });
   await expect(machines.recover("a")).rejects.toThrow("runs. Stop it");
 
   await machines.stop("SIGKILL", "a", "b");

@@ -1,30 +1,28 @@
-/** Contents of 32 MiB pass between nodes, on the connection that also carries the nodes' reports. */
+/** Contents of up to 32 MiB pass between nodes, on the connection that also carries the nodes' reports. */
 import { randomBytes } from "node:crypto";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../support/cluster.ts";
 import { digestOf, MIB, PASSER, seenBy } from "../support/large-contents.ts";
-import { until } from "../support/until.ts";
 import { manifest } from "../support/wire.ts";
 import { actorsOf, clientOf, REPEATING, spreadOver } from "./clients.ts";
 
 const IDS = ["a", "b", "c"];
 const SETS = ["storage.sizeBytesMax=4294967296", "limits.memoryBytesMax=6442450944"];
-/** Together they exceed the 64 MB that NATS holds for a connection. */
-const CONTENTS = Array.from({ length: 3 }, () => randomBytes(32 * MIB));
 /** The asks move 384 MiB through the replicas of the log, which takes minutes on two busy cores. */
 const timeoutMs = 480_000;
 
-/** Each content enters at node a, and has an actor on b and one on c. */
-async function start() {
+/** Makes three contents of this size. Each enters at node a, and has an actor on b and one on c. */
+async function start(bytes: number) {
+  const contents = Array.from({ length: 3 }, () => randomBytes(bytes));
   const cluster = await TestCluster.start(IDS, SETS);
   onTestFinished(() => cluster.dispose());
   // Each content has its own agent, because an agent holds only two of them in a partition.
-  for (const i of CONTENTS.keys())
+  for (const i of contents.keys())
     await cluster.node("a").wire.deployTypeScript(manifest(`passer${i}`), { "index.ts": PASSER });
   const { partitions } = await spreadOver(clientOf(cluster.node("a")), IDS);
   const on = (id: string, agent: string): string =>
     actorsOf(agent, "k")[partitions.findIndex(({ owner }) => owner === id)]!;
-  const trips = CONTENTS.map((content, i) => ({
+  const trips = contents.map((content, i) => ({
     content,
     first: on("b", `passer${i}`),
     second: on("c", `passer${i}`),
@@ -36,7 +34,8 @@ test(
   "asks pass through three nodes, and NATS keeps their connections",
   { timeout: timeoutMs },
   async () => {
-    const { cluster, trips } = await start();
+    // Together the contents exceed the 64 MB that NATS holds for a connection.
+    const { cluster, trips } = await start(32 * MIB);
     const client = clientOf(cluster.node("a"), REPEATING);
     const passed = trips.map(async ({ content, first, second }) => {
       const reply = await client.ask(first, content, {
@@ -57,14 +56,13 @@ test.for(["b", "c"])(
   "each is handled once and whole if node %s is killed",
   { timeout: timeoutMs },
   async (killed) => {
-    const { cluster, trips } = await start();
+    // Each content is logged and forwarded in many parts, so the kill comes between them.
+    const { cluster, trips } = await start(8 * MIB);
     const client = clientOf(cluster.node("a"), REPEATING);
-    let acknowledged = 0;
-    const sent = trips.map(async ({ content, first, second }) => {
-      await client.send(first, content, { headers: { do: "send", to: second }, timeoutMs });
-      acknowledged++;
-    });
-    await until(() => acknowledged > 0);
+    const sent = trips.map(({ content, first, second }) =>
+      client.send(first, content, { headers: { do: "send", to: second }, timeoutMs }),
+    );
+    await Promise.race(sent);
     await cluster.kill(killed);
     await Promise.all(sent);
     for (const { content, first, second } of trips) {

@@ -1,7 +1,7 @@
 /** Three nodes with their own nats-servers lose machines and disks, and get new addresses. The cases share the data. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { removeFolders, temporaryFolder } from "../integration/nats/support.ts";
 import { runServerToItsEnd } from "../support/server.ts";
 import { bytes, fixtureModule, manifest, refusal } from "../support/wire.ts";
@@ -86,38 +86,45 @@ test("all machines crash, and come back with addresses that others had", async (
   await addThrough(...IDS);
 });
 
-test("refuses a second node with the id of a running one", async () => {
-  await whole();
-  await machines.stop("SIGTERM", "c");
-  const { sets = [], env = {} } = machines.optionsOf("c");
-  const { stderr } = await runServerToItsEnd({ sets: [...sets, "node.id=a"], env });
-  expect(stderr).toContain("a is the id of another running node");
-  await addThrough("a", "b");
-  await machines.start("c");
-});
+describe("in the place of a stopped node", () => {
+  /** The node stays stopped until the last of these tests has ended. */
+  async function stopC(): Promise<void> {
+    if (!machines.running.has("c")) return;
+    await whole();
+    await machines.stop("SIGTERM", "c");
+  }
 
-test("refuses the data directory of another cluster with the same secret, before its server joins", async () => {
-  const other = new Machines();
-  await other.setAddresses(21);
-  await other.start(...IDS).finally(() => other.dispose());
-  await whole();
-  await machines.stop("SIGTERM", "c");
-  const { directory } = other.options.get("c")!;
-  const options = { ...machines.optionsOf("c"), directory };
-  const { stderr } = await runServerToItsEnd(options, /started the node's nats-server/);
-  expect(stderr).toContain(`${directory} holds data of another cluster with the same secret`);
-  expect(stderr).not.toContain("started the node's nats-server");
-  await addThrough("a", "b");
-  await machines.start("c");
-});
+  afterAll(() => machines.start("c"));
 
-test("refuses a data directory with another secret", async () => {
-  await whole();
-  await machines.stop("SIGTERM", "c");
-  const env = { CAXTON_CLUSTER_SECRET: "the secret of another cluster" };
-  const { stderr } = await runServerToItsEnd({ ...machines.optionsOf("c"), env });
-  expect(stderr).toContain("holds data of another cluster, or of this cluster with another secret");
-  await machines.start("c");
+  test("refuses a second node with the id of a running one", async () => {
+    await stopC();
+    const { sets = [], env = {} } = machines.optionsOf("c");
+    const { stderr } = await runServerToItsEnd({ sets: [...sets, "node.id=a"], env });
+    expect(stderr).toContain("a is the id of another running node");
+    await addThrough("a", "b");
+  });
+
+  test("refuses the data directory of another cluster with the same secret, before its server joins", async () => {
+    const other = new Machines();
+    await other.setAddresses(21);
+    await other.start(...IDS).finally(() => other.dispose());
+    await stopC();
+    const { directory } = other.options.get("c")!;
+    const options = { ...machines.optionsOf("c"), directory };
+    const { stderr } = await runServerToItsEnd(options, /started the node's nats-server/);
+    expect(stderr).toContain(`${directory} holds data of another cluster with the same secret`);
+    expect(stderr).not.toContain("started the node's nats-server");
+    await addThrough("a", "b");
+  });
+
+  test("refuses a data directory with another secret", async () => {
+    await stopC();
+    const env = { CAXTON_CLUSTER_SECRET: "the secret of another cluster" };
+    const { stderr } = await runServerToItsEnd({ ...machines.optionsOf("c"), env });
+    expect(stderr).toContain(
+      "holds data of another cluster, or of this cluster with another secret",
+    );
+  });
 });
 
 test("a node that joins with an empty directory fetches all data, and its old one is refused", async () => {

@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { TestCluster } from "../../support/cluster.ts";
 import { runCommand } from "../../support/command-line.ts";
 import { startNatsServer } from "../../support/nats-servers.ts";
@@ -7,29 +7,33 @@ import { fixtureModule, manifest } from "../../support/wire.ts";
 
 const ACTORS = 12;
 
-/** Starts two nodes that share the partitions. Node b reaches NATS through the proxy. */
-async function twoNodes(): Promise<{ cluster: TestCluster; proxy: TcpProxy }> {
+let cluster: TestCluster;
+/** Node b reaches NATS through it. */
+let proxy: TcpProxy;
+
+beforeAll(async () => {
   const server = await startNatsServer({ storeBytesMax: 8 * 1024 ** 3 });
-  const proxy = await TcpProxy.start(server.port);
-  const cluster = await TestCluster.start(["a", "b"], [], {
+  proxy = await TcpProxy.start(server.port);
+  cluster = await TestCluster.start(["a", "b"], [], {
     servers: [server],
     urlsFor: (node) => Promise.resolve([node === "b" ? proxy.url : server.url]),
     dispose: () => proxy.close().then(() => server.dispose()),
   });
-  onTestFinished(() => cluster.dispose());
-  const { wire, server: node } = cluster.node("a");
-  await wire.deploy(manifest("adder"), fixtureModule("adder"));
-  const env = { CAXTON_ENDPOINT: node.endpoint };
+  await cluster.node("a").wire.deploy(manifest("adder"), fixtureModule("adder"));
+});
+
+beforeEach(async () => {
+  const env = { CAXTON_ENDPOINT: cluster.node("a").server.endpoint };
   expect((await runCommand(["cluster", "rebalance", "--wait"], env)).stdout).toContain("b 2");
-  return { cluster, proxy };
-}
+});
+
+afterAll(() => cluster.dispose());
 
 test("calls that were lost while their owner reconnected are repeated", async () => {
-  const { cluster, proxy } = await twoNodes();
   const { wire } = cluster.node("a");
   proxy.swallowAnswers();
   const sums = Array.from({ length: ACTORS }, (_, actor) =>
-    wire.askText(`default/adder/${actor}`, "1"),
+    wire.askText(`default/adder/lost-${actor}`, "1"),
   );
   // An actor of node a has answered, so the asks for node b have left. It is back too soon to count as dead.
   await Promise.any(sums);
@@ -39,7 +43,6 @@ test("calls that were lost while their owner reconnected are repeated", async ()
 });
 
 test("a node that has lost its partitions without noticing does not answer with their old state", async () => {
-  const { cluster, proxy } = await twoNodes();
   const [a, b] = [cluster.node("a"), cluster.node("b")];
   const keys = Array.from({ length: ACTORS }, (_, actor) => `default/adder/${actor}`);
   const addAll = (): Promise<string[]> => Promise.all(keys.map((key) => a.wire.askText(key, "1")));
