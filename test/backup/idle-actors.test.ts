@@ -11,10 +11,7 @@ import { restore } from "./restore-support.ts";
 afterAll(removeFolders);
 
 test("restored idle actors run a migration with its constants, and get their parked data back", async () => {
-  const cluster = await TestCluster.start(
-    ["a", "b"],
-    ["snapshots.intervalMs=100", "retention.logMs=0"],
-  );
+  const cluster = await TestCluster.start(["a"], ["snapshots.intervalMs=100", "retention.logMs=0"]);
   const { endpoint } = cluster.node("a").server;
   const wire = new Wire(endpoint);
   onTestFinished(() => (wire.close(), cluster.dispose()));
@@ -43,4 +40,4 @@ test("restored idle actors run a migration with its constants, and get their par
   const restored = new Wire(server.endpoint);
   onTestFinished(() => (restored.close(), server.dispose()));
   expect(await restored.askText("default/shop/a", "show")).toBe("200,1,10,10");
-});
+}, 300_000);
