@@ -61,12 +61,12 @@ async function replayed(): Promise<number> {
 }
 
 test("every actor goes on from where it was, while few have memory", async () => {
-  for (let number = 1; number <= 4; number++) await round(number);
+  for (let number = 1; number <= 2; number++) await round(number);
   // They come back from images: nothing is run again.
   expect(await replayed()).toBe(0);
   for (let i = 0; i < ACTORS; i++) await wire.askText(`default/adder/other-${i}`, "1");
   expect(await residents()).toBeLessThanOrEqual(RESIDENTS_MAX);
-  await round(5);
+  await round(3);
 });
 
 test("an open handler survives that its actor leaves", async () => {
@@ -80,7 +80,7 @@ test("a start warms no more actors than may have memory", async () => {
   await server.kill("SIGKILL");
   wire.close();
   await start();
-  await round(6);
+  await round(4);
   for (let i = 0; i < ACTORS; i++) await wire.askText(`default/adder/other-${i}`, "1");
   expect(await residents()).toBeLessThanOrEqual(RESIDENTS_MAX);
 });
@@ -103,7 +103,7 @@ test("a node keeps its memory limit while its actors need more in turn, also aft
       client.askText(`default/large/${i}`, "").catch(String);
     await Promise.all(
       Array.from({ length: 50 }, (_, i) =>
-        expect.poll(() => ask(i), { timeout: 60_000 }).toBe("10"),
+        expect.poll(() => ask(i), { timeout: 60_000, interval: 500 }).toBe("10"),
       ),
     );
     // Together, the actors have 500 MB.

@@ -224,7 +224,8 @@ test("refuses new actors when memory is nearly full, until actors are deleted", 
   let actors = 0;
   const create = (): Promise<string> =>
     node.wire.askText(`default/large/${actors++}`, LARGE).catch(String);
-  while ((await metricsOf(node))["memory_bytes"]! < 0.85 * bytesMax) await create();
+  while ((await metricsOf(node))["memory_bytes"]! < 0.85 * bytesMax)
+    for (let i = 0; i < 5; i++) await create();
   // Faster growth could fill the memory before the node has seen that it stays scarce.
   // It takes hundreds of actors, while the node collects its garbage each second.
   const slowly = { timeout: 480_000, interval: 50 };

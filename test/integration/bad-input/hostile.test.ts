@@ -159,6 +159,13 @@ function misplacing(): Uint8Array {
 }
 
 describe("floods", () => {
+  /** A flood goes on for as long as its agent exists. */
+  async function endFlood(name: string): Promise<void> {
+    const { agents } = wire;
+    await wire.call(agents.deleteAgent.bind(agents), { namespace: "default", name });
+    await witness.expectActorUnchanged();
+  }
+
   test("of itself: the mailbox stops them, and what found it full becomes a dead letter", async () => {
     await deployHostile("flooding");
     await witness.remember();
@@ -172,6 +179,7 @@ describe("floods", () => {
     };
     await expect.poll(codes, { timeout: 30_000 }).toEqual(["MAILBOX_FULL"]);
     expect((await agentCalled("flooding")).status).toBe(AgentStatus.RUNNING);
+    await endFlood("flooding");
   });
 
   test("of a partner: what finds its mailbox full is a dead letter, and others are served", async () => {
@@ -187,10 +195,7 @@ describe("floods", () => {
     for (let i = 0; i < 10; i++) {
       expect(await wire.askText(`default/echo/${i}`, `${i}`)).toBe(`${i}`);
     }
-    const { agents } = wire;
-    const named = { namespace: "default", name: "partners", reason: "" };
-    await wire.call(agents.deleteAgent.bind(agents), named);
-    await witness.expectActorUnchanged();
+    await endFlood("partners");
   });
 });
 

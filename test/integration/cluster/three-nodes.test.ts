@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
 import { jetstream } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -11,6 +12,8 @@ import { runCommand } from "../../support/command-line.ts";
 import { bytes, fixtureModule, manifest, Wire } from "../../support/wire.ts";
 
 const ACTORS = 12;
+/** Between the calls of one caller. Together they call each few milliseconds. */
+const PAUSE_MS = 50;
 
 let cluster: TestCluster;
 
@@ -59,6 +62,7 @@ test("callers notice nothing while a node is stopped, started again and given pa
     for (let calls = 1; !isOver; calls++) {
       const sum = await wires[calls % 2]!.askText(`default/adder/m${actor}`, "1");
       expect(sum.split(" ")[0]).toBe(String(calls));
+      await delay(PAUSE_MS);
     }
   });
   const restart = async (): Promise<void> => {

@@ -8,7 +8,7 @@ const RETRY_MS = 50;
 const SOON = { timeout: 30_000, interval: 50 };
 
 /** Sends ones, each until it is taken, as a client does. `stop` resolves with how many were acknowledged. */
-export function keepAdding(wire: Wire, key = "nats") {
+export function keepAdding(wire: Wire, key = "nats", pauseMs = 0) {
   const codes = new Set<unknown>();
   const ending = new AbortController();
   const over = new AbortController();
@@ -27,7 +27,10 @@ export function keepAdding(wire: Wire, key = "nats") {
   };
   const adding = (async () => {
     let acked = 0;
-    for (; !ending.signal.aborted && !over.signal.aborted; acked++) await add(`${key}-${acked}`);
+    for (; !ending.signal.aborted && !over.signal.aborted; acked++) {
+      await add(`${key}-${acked}`);
+      if (pauseMs > 0) await delay(pauseMs);
+    }
     return acked;
   })();
   const stop = (): Promise<number> => {

@@ -2,6 +2,7 @@
 import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { pino } from "pino";
 import { expect, onTestFinished, test } from "vitest";
+import { partitionOfReceiver } from "../../../src/actors/message/address.ts";
 import { ignoring } from "../../../src/base/errors.ts";
 import { EVENT_CONSUMER } from "../../../src/api/index.ts";
 import { earlierMetadata } from "../../../src/api/nats/streams.ts";
@@ -96,13 +97,13 @@ test("an actor outlasts the waiting sends of another partition that fill their s
   await send("probe/a", "count 1");
   const full = (await actor("probe/a"))!.partition;
   const keys = Array.from({ length: 400 }, (_, i) => `k${i}`);
-  await Promise.all(keys.map((key) => send(`adder/${key}`, "1")));
-  const found = await Promise.all(keys.map((key) => actor(`adder/${key}`)));
-  const keyIn = (partition: number) => keys[found.findIndex((it) => it!.partition === partition)]!;
+  const keyIn = (partition: number) =>
+    keys.find((key) => partitionOfReceiver(`default/adder/${key}`, 32) === partition)!;
   const [held, free] = [keyIn(full ^ 16), keyIn(full ^ 1)];
   for (let n = 0; n < 90; n++) await publish("send.default.probe.a", "0".repeat(50_000));
   await publish(`send.default.adder.${held}`, "1");
   await send(`adder/${held}`, "1");
+  expect((await actor(`adder/${held}`))!.partition).toBe(full ^ 16);
   await node.deploy("adder", "{expireAfterIdleMs: 1s}");
   for (let n = 0; n < 2; n++) await seeExpire(`adder/${free}`);
   expect(await actor(`adder/${held}`)).toBeDefined();

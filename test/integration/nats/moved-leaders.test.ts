@@ -1,4 +1,5 @@
 /** Servers that are there and yet for a moment are not: leaders that move, a server that stands still. Work just waits. */
+import { setTimeout as delay } from "node:timers/promises";
 import { jetstream } from "@nats-io/jetstream";
 import { connect, headers, type NatsConnection } from "@nats-io/transport-node";
 import { expect, onTestFinished, test } from "vitest";
@@ -11,6 +12,8 @@ const STREAMS = ["LOG_0", "SEND", "RECORDS", "EVENTS"].map((name) => `CAXTON_def
 /** Left to itself the client library notices after 30 s that nobody sends it messages any more. */
 const INTAKE_MS_MAX = 20_000;
 const KEYS = ["a", "b", "c", "d"];
+/** Between the messages of one sender. */
+const PAUSE_MS = 40;
 
 async function connectTo(urls: readonly string[]): Promise<NatsConnection> {
   const connection = await connect({ servers: [...urls], maxReconnectAttempts: -1 });
@@ -18,7 +21,7 @@ async function connectTo(urls: readonly string[]): Promise<NatsConnection> {
   return connection;
 }
 
-/** Publishes `<key> 1`, `<key> 2` and so on to a sequence, each until it is kept. `stop` resolves with how many. */
+/** Publishes `<key> 1`, `<key> 2` and so on to a sequence, each until it is kept. `stop` publishes a last one, and resolves with how many. */
 function keepPublishing(connection: NatsConnection, key: string) {
   const ending = new AbortController();
   onTestFinished(() => ending.abort());
@@ -40,31 +43,34 @@ function keepPublishing(connection: NatsConnection, key: string) {
   };
   const publishing = (async () => {
     let kept = 0;
-    while (!ending.signal.aborted) await publish(++kept);
+    while (!ending.signal.aborted) {
+      await publish(++kept);
+      await delay(PAUSE_MS);
+    }
     return kept;
   })();
-  const stop = (): Promise<number> => {
+  const stop = async (): Promise<number> => {
     ending.abort();
-    return publishing;
+    const last = (await publishing) + 1;
+    await publish(last);
+    return last;
   };
   return { stop };
 }
 
 /** Undefined while there is none. */
-async function leaderOf(connection: NatsConnection, stream: string): Promise<string | undefined> {
-  const options = { timeout: 500 };
-  const answer = await connection
-    .request(`$JS.API.STREAM.INFO.${stream}`, "", options)
-    .catch(() => undefined);
+async function leaderOf(connection: NatsConnection, info: string): Promise<string | undefined> {
+  const answer = await connection.request(info, "", { timeout: 500 }).catch(() => undefined);
   return answer?.json<{ cluster?: { leader?: string } }>().cluster?.leader;
 }
 
 async function moveLeader(connection: NatsConnection, stream: string): Promise<void> {
-  const before = await leaderOf(connection, stream);
+  const info = `$JS.API.STREAM.INFO.${stream}`;
+  const before = await leaderOf(connection, info);
   const subject = `$JS.API.STREAM.LEADER.STEPDOWN.${stream}`;
   await connection.request(subject, "", { timeout: 500 }).catch(() => undefined);
   await expect
-    .poll(() => leaderOf(connection, stream), SOON)
+    .poll(() => leaderOf(connection, info), SOON)
     .toSatisfy((leader) => leader !== undefined && leader !== before);
 }
 
@@ -86,6 +92,10 @@ async function moveConsumers(connection: NatsConnection, stream: string): Promis
     const answer = await connection.request(subject, "", { timeout: 5000 });
     expect(answer.json()).toMatchObject({ success: true });
   }
+  for (const { name } of consumers) {
+    const info = `$JS.API.CONSUMER.INFO.${stream}.${name}`;
+    await expect.poll(() => leaderOf(connection, info), SOON).toBeDefined();
+  }
 }
 
 test("the leader of every stream moves amid work: nothing is lost, done twice or out of order", async () => {
@@ -94,7 +104,7 @@ test("the leader of every stream moves amid work: nothing is lost, done twice or
   await deploy(node, "adder");
   await deploy(node, "sequence");
   const client = await connectTo(cluster.urls);
-  const adding = KEYS.map((key) => keepAdding(node.wire, key));
+  const adding = KEYS.map((key) => keepAdding(node.wire, key, PAUSE_MS));
   const publishing = KEYS.map((key) => keepPublishing(client, key));
   for (const stream of STREAMS) await moveLeader(client, stream);
   await moveConsumers(client, "CAXTON_default_SEND");
@@ -114,7 +124,7 @@ test("a server stands still for a moment: requests wait, and nobody is told that
   const nats = await startNats();
   const node = await startNode(nats.url);
   await deploy(node, "adder");
-  const adding = KEYS.map((key) => keepAdding(node.wire, key));
+  const adding = KEYS.map((key) => keepAdding(node.wire, key, PAUSE_MS));
   for (let pauses = 0; pauses < 3; pauses++) {
     const receiver = `default/adder/pause-${pauses}`;
     await node.wire.askText(receiver, "1");

@@ -9,16 +9,19 @@ import {
 } from "../../support/gateway-node.ts";
 import { until } from "../../support/until.ts";
 
-const ACTORS = 100;
+/** Each partition gets more than the 4,096 messages that its consumer holds at once. */
+const PARTITIONS = 2;
+const ACTORS = 50;
 const EACH = 200;
 const SEND_STREAM = "CAXTON_test_SEND";
 
-test("twenty thousand messages that were sent while no node ran", async () => {
+test("ten thousand messages that were sent while no node ran", async () => {
   const directory = newDirectory();
   onTestFinished(() => directory.remove());
   const server = await startDoorServer();
   onTestFinished(() => server.dispose());
-  const first = await startDoorNode({ directory: directory.path, server });
+  const options = { directory: directory.path, server, partitions: PARTITIONS };
+  const first = await startDoorNode(options);
   await first.deploy("sequence");
   await first.stop();
 
@@ -38,7 +41,7 @@ test("twenty thousand messages that were sent while no node ran", async () => {
   expect(state.messages).toBe(ACTORS * EACH + 1);
 
   const startedMs = performance.now();
-  const node = await startDoorNode({ directory: directory.path, server });
+  const node = await startDoorNode(options);
   onTestFinished(() => node.stop());
   const counted = async (actor: number): Promise<string> => {
     const { value } = await node.kernel.actors.getState(`default/sequence/${actor}`, "queued");

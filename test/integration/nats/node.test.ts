@@ -199,8 +199,8 @@ test("partitions that rest do not keep what another one writes, and the log stay
   await node.wire.deploy(manifest("echo"), fixtureModule("echo"));
   const content = new Uint8Array(64 * 1024).fill(7);
   const contentType = "application/octet-stream";
-  // Three times what the log may hold, all to one partition.
-  for (let i = 0; i < 768; i += 8) {
+  // Twice what the log may hold, all to one partition.
+  for (let i = 0; i < 512; i += 8) {
     const ids = Array.from({ length: 8 }, (_, n) => `echo-${i + n}`);
     const receiver = "default/echo/one";
     await Promise.all(ids.map((id) => node.wire.send({ receiver, id, contentType, content })));

@@ -8,9 +8,9 @@ import { pino, type Logger } from "pino";
 
 /** Lines of a log as they come. */
 export function listeningLog(): { log: Logger; lines: () => Record<string, unknown>[] } {
-  const lines: string[] = [];
-  const log = pino({ level: "debug", base: null }, { write: (line: string) => lines.push(line) });
-  return { log, lines: () => lines.map((line) => JSON.parse(line) as Record<string, unknown>) };
+  const lines: Record<string, unknown>[] = [];
+  const write = (line: string) => lines.push(JSON.parse(line) as Record<string, unknown>);
+  return { log: pino({ level: "debug", base: null }, { write }), lines: () => [...lines] };
 }
 
 const folders: string[] = [];

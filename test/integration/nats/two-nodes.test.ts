@@ -1,4 +1,5 @@
 /** Two nodes on the same streams: the second one takes over, exactly one acts, the other says why it does not. */
+import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, afterEach, expect, test } from "vitest";
 import { startNatsServer } from "../../support/nats-servers.ts";
 import { type ServerProcess, startServerProcess } from "../../support/server.ts";
@@ -7,6 +8,8 @@ import { removeFolders, temporaryFolder } from "./support.ts";
 
 const SOON = { timeout: 30_000, interval: 50 };
 const SENDERS = 8;
+/** Between the messages of one sender. Together they send each few milliseconds. */
+const PAUSE_MS = 25;
 
 const opened: { stop(): Promise<unknown> }[] = [];
 afterEach(async () => {
@@ -41,6 +44,7 @@ async function sendUntilRefused(wire: Wire, sender: number): Promise<number> {
     } catch {
       return acked;
     }
+    await delay(PAUSE_MS);
   }
 }
 
