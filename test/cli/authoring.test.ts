@@ -14,17 +14,20 @@ import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { EXIT } from "../../src/base/exit-codes.ts";
 import { runCommand } from "../support/command-line.ts";
-import { LAUNCHER, startServerProcess } from "../support/server.ts";
+import { LAUNCHER, type ServerProcess, startServerProcess } from "../support/server.ts";
 import { manifest } from "../support/wire.ts";
 
 const BIN = join(import.meta.dirname, "../../node_modules/.bin");
 const folder = mkdtempSync(join(tmpdir(), "caxton-author-"));
 const startedIn = process.cwd();
+let server: ServerProcess;
 
-beforeAll(() => {
+beforeAll(async () => {
+  server = await startServerProcess();
   process.chdir(folder);
 });
-afterAll(() => {
+afterAll(async () => {
+  await server.dispose();
   process.chdir(startedIn);
   rmSync(folder, { recursive: true });
 });
@@ -126,7 +129,6 @@ function printed(child: ChildProcessWithoutNullStreams) {
 }
 
 test("--watch deploys every change, and continues after a refused one", async () => {
-  const server = await startServerProcess();
   const env = { CAXTON_ENDPOINT: server.endpoint };
   expect((await runCommand(["agent", "init", "seen"])).code).toBe(EXIT.ok);
   const source = join(folder, "seen/index.ts");
@@ -154,12 +156,10 @@ test("--watch deploys every change, and continues after a refused one", async ()
     expect((await runCommand(ask, env)).stdout).toBe("Good day Ada, you are number 2.");
   } finally {
     child.kill();
-    await server.dispose();
   }
 });
 
 test("--watch follows imports and a manifest outside the folder, also from a broken start", async () => {
-  const server = await startServerProcess();
   const write = (file: string, text: string) => {
     mkdirSync(dirname(join(folder, "mono", file)), { recursive: true });
     writeFileSync(join(folder, "mono", file), text);
@@ -203,7 +203,6 @@ test("--watch follows imports and a manifest outside the folder, also from a bro
     await shown("default/renamed is deployed");
   } finally {
     child.kill();
-    await server.dispose();
   }
 });
 
@@ -215,7 +214,6 @@ test("--watch follows the editable installs of an agent in Python", async () => 
   writeFileSync(join(packages, "shared.pth"), shared);
   writeFileSync(join(shared, "words.py"), Buffer.of(0xc3, 0x28));
   writeFileSync(join(folder, "editable/app/agent.py"), "import words\ndef handle(message): pass");
-  const server = await startServerProcess();
   // The server refuses this name at once, so the test needs no interpreter.
   const args = ["agent", "deploy", "editable/app/agent.py", "--name", "No Name", "--watch"];
   const child = spawn(LAUNCHER, args, {
@@ -229,12 +227,10 @@ test("--watch follows the editable installs of an agent in Python", async () => 
     await shown("metadata.name");
   } finally {
     child.kill();
-    await server.dispose();
   }
 });
 
 test("--watch of a single file waits for the index file of an imported folder", async () => {
-  const server = await startServerProcess();
   mkdirSync(join(folder, "single/lib.v2"), { recursive: true });
   writeFileSync(join(folder, "single/one.ts"), 'export { onMessage } from "./lib.v2";');
   const child = spawn(LAUNCHER, ["agent", "deploy", "single/one.ts", "--watch"], {
@@ -249,6 +245,5 @@ test("--watch of a single file waits for the index file of an imported folder", 
     expect((await runCommand(ask, { CAXTON_ENDPOINT: server.endpoint })).stdout).toBe("one");
   } finally {
     child.kill();
-    await server.dispose();
   }
 });

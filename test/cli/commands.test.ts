@@ -599,3 +599,16 @@ test("fails if its output can't be written, but not if nobody reads it", async (
   child.stdout.destroy();
   expect(await ended).toEqual({ code: EXIT.ok, stdout: "", stderr: "" });
 });
+
+test("reads a slow pipe, and writes more output than a pipe holds", async () => {
+  await caxton("agent", "deploy", fixturePath("echo"), "--name", "piped");
+  // The content exceeds the pipe's buffer, so the writer pauses while the command reads.
+  const writer = '{ printf %s "$1"; sleep 0.2; }';
+  // The reader pauses after the first byte, so the pipe is full when the command has ended its work.
+  const slowly = "{ dd bs=1 count=1; sleep 0.5; cat; }";
+  const script = `${writer} | "$0" message ask --to default/piped/a - | ${slowly} | wc -c`;
+  const env = { ...process.env, CAXTON_ENDPOINT: server.endpoint };
+  const args = ["-c", script, LAUNCHER, "x".repeat(120_000)];
+  const { stdout, stderr } = spawnSync("sh", args, { env, encoding: "utf8" });
+  expect(Number(stdout), stderr).toBe(120_000);
+});

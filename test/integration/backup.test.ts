@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { EXIT } from "../../src/base/exit-codes.ts";
+import { runCommand } from "../support/command-line.ts";
 import { LAUNCHER, type ServerProcess, startServerProcess } from "../support/server.ts";
 import { bytes, fixtureModule, manifest, Wire } from "../support/wire.ts";
 
@@ -32,7 +33,9 @@ async function start(directory: string, engine = "embedded"): Promise<[ServerPro
   return [server, new Wire(server.endpoint)];
 }
 
-function caxton(...args: string[]): Promise<{ code: number | null; output: string }> {
+/** Has a process of its own, because the command starts another program that writes its output. */
+function restore(...options: string[]): Promise<{ code: number | null; output: string }> {
+  const args = ["backup", "restore", ...options];
   return new Promise((resolve) => {
     const child = spawn(LAUNCHER, args, { stdio: ["ignore", "pipe", "pipe"] });
     let output = "";
@@ -66,9 +69,9 @@ test.each(["embedded", "jetstream"])(
       while (!flow.signal.aborted) await send(wire, sent++);
     });
     const file = join(folder, `${engine}.backup`);
-    const piped = await caxton("--endpoint", server.endpoint, "backup", "create", "-");
+    const piped = await runCommand(["--endpoint", server.endpoint, "backup", "create", "-"]);
     expect(piped).toMatchObject({ code: EXIT.usage });
-    const created = await caxton("--endpoint", server.endpoint, "backup", "create", file);
+    const created = await runCommand(["--endpoint", server.endpoint, "backup", "create", file]);
     expect(created).toMatchObject({ code: EXIT.ok });
     flow.abort();
     await Promise.all(senders);
@@ -77,8 +80,7 @@ test.each(["embedded", "jetstream"])(
 
     const restored = join(folder, `${engine}-restored`);
     const settings = ["--set", "storage.sizeBytesMax=67108864"];
-    const args = ["backup", "restore", file, "--to-directory", restored, ...settings];
-    const { code, output } = await caxton(...args);
+    const { code, output } = await restore(file, "--to-directory", restored, ...settings);
     expect(code, output).toBe(EXIT.ok);
     const [, again] = await start(restored);
     const found = await total(again);
@@ -94,12 +96,12 @@ test.each(["embedded", "jetstream"])(
 test("a backup that is damaged anywhere is refused, and nothing is restored from it", async () => {
   const file = join(folder, "embedded.backup");
   const whole = readFileSync(file);
-  expect(await caxton("backup", "verify", file)).toMatchObject({ code: EXIT.ok });
+  expect(await runCommand(["backup", "verify", file])).toMatchObject({ code: EXIT.ok });
   const damaged = join(folder, "damaged.backup");
   writeFileSync(damaged, whole.subarray(0, whole.length - 1));
-  const restore = ["backup", "restore", damaged, "--to-directory", join(folder, "none")];
-  for (const command of [["backup", "verify", damaged], restore]) {
-    const { code, output } = await caxton(...command);
+  const verified = await runCommand(["backup", "verify", damaged]);
+  const restored = await restore(damaged, "--to-directory", join(folder, "none"));
+  for (const { code, output } of [{ ...verified, output: verified.stderr }, restored]) {
     expect(code).not.toBe(EXIT.ok);
     expect(output).toContain("BACKUP_INVALID");
   }

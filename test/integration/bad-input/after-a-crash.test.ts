@@ -43,13 +43,14 @@ async function actorAt(address: string) {
   return answer.actor!;
 }
 
-test("replay writes no log lines: they were written when the turns ran", async () => {
-  const directory = join(folder, "lines");
+test("replay writes no log lines, and holds no actor for exceeding a limit that was lowered since", async () => {
+  const directory = join(folder, "replayed");
   const receiver = "default/probe/talks";
   const lines = () =>
     server.log().filter(({ actor, msg }) => actor === receiver && msg !== "slow turn");
   await start(directory);
-  await wire.deploy(manifest("probe"), fixtureModule("probe"));
+  for (const name of ["probe", "asker", "echo"])
+    await wire.deploy(manifest(name), fixtureModule(name));
   for (const word of ["one", "two", "three"]) await wire.askText(receiver, `log 2 ${word}`);
   const words = () => lines().map(({ msg, rolledBack }) => [msg, rolledBack]);
   await expect.poll(words).toEqual([
@@ -57,30 +58,20 @@ test("replay writes no log lines: they were written when the turns ran", async (
     ["two", undefined],
     ["three", undefined],
   ]);
-  wire.close();
-  await server.kill("SIGKILL");
-
-  await start(directory);
-  await wire.askText(receiver, "log 2 four");
-  await expect.poll(words).toEqual([["four", undefined]]);
-  const { node } = wire;
-  const { status } = await wire.call(node.getStatus.bind(node), {});
-  expect(status!.partitions.map(({ turnsReplayed }) => turnsReplayed)).toEqual([3]);
-});
-
-test("a limit of the node that was lowered does not hold actors for what they did before", async () => {
-  const directory = join(folder, "lowered");
-  await start(directory);
-  await wire.deploy(manifest("asker"), fixtureModule("asker"));
-  await wire.deploy(manifest("echo"), fixtureModule("echo"));
   const nested = "default/asker/b 20000 default/echo/c 20000 deep";
   expect(await wire.askText("default/asker/a", nested)).toBe("deep");
   wire.close();
   await server.kill("SIGKILL");
 
   await start(directory, { sets: ["limits.askChainMax=1"] });
+  await wire.askText(receiver, "log 2 four");
+  await expect.poll(words).toEqual([["four", undefined]]);
   expect(await wire.askText("default/asker/b", "default/echo/c 20000 again")).toBe("again");
   expect(await wire.askText("default/asker/a", nested)).toMatch(/^ASK_CHAIN_TOO_LONG: /);
+  const { node } = wire;
+  const { status } = await wire.call(node.getStatus.bind(node), {});
+  // Three turns that logged, two of each asker, and that of the echo.
+  expect(status!.partitions.map(({ turnsReplayed }) => turnsReplayed)).toEqual([8]);
 });
 
 describe("an actor that is held", () => {

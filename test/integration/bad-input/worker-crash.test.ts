@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Worker } from "node:worker_threads";
 import { pino } from "pino";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, expect, test } from "vitest";
 import type { RunningKernel } from "../../../src/node/node-kernel.ts";
 import { startKernel } from "../../../src/node/start-kernel.ts";
 import { loadConfig } from "../../../src/base/config/config.ts";
@@ -18,7 +18,6 @@ import {
 import { type Log, openEmbeddedStorage, type Storage } from "../../../src/storage/index.ts";
 import { bytes, fixtureModule, manifest } from "../../support/wire.ts";
 
-const PARTITIONS = 4;
 const ACTORS = 8;
 const ROUNDS = 30;
 const CRASHES_AFTER_ROUNDS = [5, 15];
@@ -53,15 +52,16 @@ function script({ log }: Storage): void {
   };
 }
 
-beforeEach(async () => {
+/** Each worker gets two partitions. */
+async function start(workers: number): Promise<void> {
   directory = mkdtempSync(join(tmpdir(), "caxton-worker-again-"));
   [threads, doomed, openings] = [[], 0, []];
   const config = loadConfig({
     sets: [
       `storage.directory=${directory}`,
       "storage.sizeBytesMax=67108864",
-      "workers.count=2",
-      `partitions.count=${PARTITIONS}`,
+      `workers.count=${workers}`,
+      `partitions.count=${2 * workers}`,
     ],
   });
   storage = await openEmbeddedStorage(config.storage);
@@ -71,7 +71,7 @@ beforeEach(async () => {
   const source = { kind: "module" as const, bytes: fixtureModule("adder") };
   await kernel.agents.deploy({ manifest: manifest("adder"), source, resetMemory: false });
   for (let actor = 0; actor < ACTORS; actor++) expect(await add(actor)).toBe("1 1");
-});
+}
 
 afterEach(async () => {
   unsubscribe("worker_threads", onThread);
@@ -115,6 +115,7 @@ async function addOnce(actor: number, round: number): Promise<number> {
 }
 
 test("under load: what was accepted is kept, repeats count once, and the other worker goes on", async () => {
+  await start(2);
   const workers = threads.slice(0, 2);
   let repeats = 0;
   for (let round = 0; round < ROUNDS; round++) {
@@ -139,6 +140,7 @@ test.each<[string, Opening]>([
 ])(
   "an opening frame that nobody knows of and that %s: the log is read again",
   async (_, opening) => {
+    await start(1);
     openings = [opening, opening, opening];
     await threads[0]!.terminate();
     for (let actor = 0; actor < ACTORS; actor++) expect(await add(actor)).toBe("2 2");
@@ -148,6 +150,7 @@ test.each<[string, Opening]>([
 );
 
 test("a worker that dies while it recovers is replaced again, and both at once are", async () => {
+  await start(2);
   const before = threads.length;
   doomed = 3;
   await Promise.all(threads.slice(0, 2).map((thread) => thread.terminate()));
@@ -157,6 +160,7 @@ test("a worker that dies while it recovers is replaced again, and both at once a
 });
 
 test("a partition that another node has opened meanwhile is left to it", async () => {
+  await start(1);
   const partition = 0;
   const last = await storage.log.lastSequence(partition);
   const frames: Uint8Array[] = [];
