@@ -2,6 +2,7 @@
  * Parses a bundled JavaScript program to find the source file of each line, and the top-level variables of each file. The bundler
  * gives no inner variable the name of an outer one, so the name of a captured variable tells whether it is a top-level variable.
  */
+import { hash } from "node:crypto";
 import {
   type AnyNode,
   type CallExpression,
@@ -13,6 +14,7 @@ import {
 } from "acorn";
 import { blankInsertedTexts } from "../../../base/bundling/inserted-texts.ts";
 import { BUNDLE_MARK } from "../../../base/bundling/bundling.ts";
+import { LruCache } from "../../../base/collections/lru-cache.ts";
 import { UnreadableMemory } from "./bounded-memory.ts";
 import { AUTHOR, RUNTIME } from "./heap.ts";
 
@@ -46,6 +48,9 @@ export type EnumMember = readonly [name: string, value: string, file: string];
 
 const outlines = new WeakMap<Uint8Array, ProgramOutline>();
 const runtimeOutlines = new WeakMap<Uint8Array, ProgramOutline>();
+const RUNTIMES_MAX = 4;
+/** By the hash of the runtime's text. The runtime is most of a small program, and an edit seldom changes it. */
+const recentRuntimes = new LruCache<string, ProgramOutline>(RUNTIMES_MAX);
 
 /** Returns the outline of the author's bundle. The result is cached per thread. */
 export function outlineOf(program: Uint8Array): ProgramOutline {
@@ -55,12 +60,23 @@ export function outlineOf(program: Uint8Array): ProgramOutline {
   });
 }
 
-/** Returns the outline of the runtime, which is a bundle too. The result is cached per thread. */
+/** Returns the outline of the runtime, which is a bundle too. Programs with the same runtime usually get the same object. */
 export function runtimeOutlineOf(program: Uint8Array): ProgramOutline {
-  return runtimeOutlines.getOrInsertComputed(
-    program,
-    () => new ProgramOutline(partsOf(program)[0], 1),
-  );
+  return runtimeOutlines.getOrInsertComputed(program, () => {
+    const [runtime] = partsOf(program);
+    const key = hash("sha256", runtime);
+    return recentRuntimes.get(key) ?? recentRuntimes.set(key, new ProgramOutline(runtime, 1));
+  });
+}
+
+/** Parses the author's bundle alone. The positions in the result are those in the whole program. */
+export function parseBundle(program: Uint8Array): Program {
+  const [runtime, bundle] = partsOf(program);
+  return parseProgram(" ".repeat(runtime.length) + bundle);
+}
+
+export function parseRuntime(program: Uint8Array): Program {
+  return parseProgram(partsOf(program)[0]);
 }
 
 function partsOf(program: Uint8Array): [runtime: string, bundle: string] {
@@ -210,7 +226,7 @@ export function withoutNumber(name: string): string {
 }
 
 /** Leaves out the texts that only some builds insert. Throws UnreadableMemory. */
-export function parseProgram(text: string, comments: Comment[] = []): Program {
+function parseProgram(text: string, comments: Comment[] = []): Program {
   try {
     return parse(blankInsertedTexts(text), { ecmaVersion: "latest", onComment: comments });
   } catch (error) {

@@ -16,7 +16,8 @@ type HostCall = (
   args: number,
 ) => number;
 
-const modules = new WeakMap<LoadedModule, Map<number, WebAssembly.Module>>();
+/** By the interpreter, which most versions share, and then by the memory limit. */
+const modules = new WeakMap<WebAssembly.Module, Map<number, WebAssembly.Module>>();
 const answers = new WeakMap<WasmInstance, Answer>();
 
 export interface PagesMax {
@@ -31,7 +32,7 @@ export function workbenchOf(
   imports: WebAssembly.Imports,
   { ofModule, wanted }: PagesMax,
 ): WasmInstance {
-  const module = modules.getOrInsert(loaded, new Map()).getOrInsertComputed(wanted, () => {
+  const module = modules.getOrInsert(loaded.module, new Map()).getOrInsertComputed(wanted, () => {
     const bytes = withExports(
       withMemoryLimit(loaded.bytes!, ofModule, wanted),
       readQuickJs(),

@@ -12,7 +12,7 @@ import type {
 } from "acorn";
 import { fullAncestor } from "acorn-walk";
 import { AUTHOR } from "../../../heap/heap.ts";
-import { bundleOf, parseProgram, withoutNumber } from "../../../heap/program-outline.ts";
+import { bundleOf, parseBundle, withoutNumber } from "../../../heap/program-outline.ts";
 import { declarationOf, dottedName, returnsIn } from "./expression-forms.ts";
 import { RUNTIME_WRAPPER, isAssigned, keyName, nameOf } from "./node-names.ts";
 import { type Place, stepText, upFrom } from "../places.ts";
@@ -38,7 +38,7 @@ export function elementWritesOf(program: Uint8Array): ReadonlySet<string> {
 
 /** Returns the top-level statements of the author's files. */
 export function ownStatementsOf(program: Uint8Array): AnyNode[] {
-  return bundleOf(parseProgram(Buffer.from(program).toString())).filter(
+  return bundleOf(parseBundle(program)).filter(
     ({ start }) => sourcesOf(program).fileAt(start).origin === AUTHOR,
   );
 }

@@ -6,7 +6,9 @@ import { AUTHOR } from "../../../heap/heap.ts";
 import {
   bundleOf,
   outlineOf,
-  parseProgram,
+  parseBundle,
+  parseRuntime,
+  type ProgramOutline,
   runtimeOutlineOf,
 } from "../../../heap/program-outline.ts";
 import { type NumberedObject, numberedObjectIn } from "./enum-objects.ts";
@@ -51,6 +53,8 @@ const WRAPPER_DEPTH = 5;
 const FIELDS_MAX = 50;
 
 const known = new WeakMap<Uint8Array, Sources>();
+/** The sources in a runtime. The programs that begin with it share them. */
+const ofRuntimes = new WeakMap<ProgramOutline, readonly Source[]>();
 
 /** Returns the index of a program's text. It is built once per program and thread. */
 export function sourcesOf(program: Uint8Array): Sources {
@@ -59,8 +63,8 @@ export function sourcesOf(program: Uint8Array): Sources {
 
 export class Sources {
   /** All functions, classes and static blocks, sorted by start position. An outer one comes before those inside it. */
-  readonly all: Source[] = [];
-  readonly top: Source[] = [];
+  readonly all: readonly Source[];
+  readonly top: readonly Source[];
   /** The keys of each object literal in the author's files, joined by commas. */
   readonly literals = new Set<string>();
   /** `schemas` has the comma-joined keys of each schema such as `z.object({ … })`. `defaults` has the names of the schema fields with `.default(…)`. */
@@ -100,15 +104,18 @@ export class Sources {
       const line = partitionPoint(this.#lineStarts.length, (i) => this.#lineStarts[i]! <= position);
       return (line < bundle.firstLine ? runtime : bundle).fileAt(line);
     };
-    const tree = parseProgram(text);
+    const tree = parseBundle(program);
     this.storedForms = new StoredForms(
       bundleOf(tree),
       ({ start }) => this.fileAt(start).origin === AUTHOR,
     );
+    const ofRuntime = ofRuntimes.getOrInsertComputed(runtime, () =>
+      sourcesIn(parseRuntime(program), this.fileAt),
+    );
+    this.all = [...ofRuntime, ...sourcesIn(tree, this.fileAt)];
+    this.top = this.all.filter(({ parent }) => parent === undefined);
     fullAncestor(tree, (node, _, way) => {
       this.#written.add(node);
-      if (SOURCE_TYPE.test(node.type) && way.length > WRAPPER_DEPTH)
-        this.#add(way, this.fileAt(node.start));
       if (!READ_TYPE.test(node.type) || this.fileAt(node.start).origin !== AUTHOR) return;
       const keys = keysOf(node);
       if (keys !== undefined) this.literals.add(keys);
@@ -146,49 +153,6 @@ export class Sources {
       ...this.all.flatMap(({ fields = [], origin }) => (origin === AUTHOR ? fields : [])),
     ])
       this.setFields.add(name);
-    this.all.sort((a, b) => a.start - b.start || b.end - a.end);
-    let open: Source | undefined;
-    for (const source of this.all) {
-      while (open !== undefined && open.end <= source.start) open = open.parent;
-      source.parent = open;
-      (open?.children ?? this.top).push(source);
-      open = source;
-    }
-  }
-
-  #add(way: readonly AnyNode[], { path, origin }: { path: string; origin: string }): void {
-    const [node, parent] = [way.at(-1)!, way.at(-2)!];
-    const isMethod =
-      parent.type === "MethodDefinition" ||
-      (parent.type === "Property" && (parent.method || parent.kind !== "init"));
-    const { start, end } = isMethod && parent.value === node ? parent : node;
-    const labels = [node.type.endsWith("Declaration") ? nameOf((node as Class).id) : ""];
-    const conditions = [];
-    for (let i = way.length - 2; i > 0 && !SOURCE_TYPE.test(way[i]!.type); i--) {
-      const [outer, inner] = [way[i]!, way[i + 1]!];
-      labels.push(labelIn(outer, inner));
-      if (outer.type === "IfStatement" && inner === outer.consequent)
-        conditions.push({ start: outer.test.start, end: outer.test.end });
-    }
-    const label = labels.filter(Boolean).toReversed().join(" ");
-    const fields = node.type.startsWith("Class") ? fieldsOf(node as Class) : undefined;
-    const nameEnd = node.type === "StaticBlock" ? start + "static {".length : node.start;
-    this.all.push({
-      start,
-      end,
-      nameEnd,
-      label,
-      conditions,
-      isDeclared: node.type.endsWith("Declaration") || parent.type === "VariableDeclarator",
-      file: path,
-      origin,
-      parent: undefined,
-      children: [],
-      parameters: ("params" in node ? node.params : []).map((one) =>
-        nameOf(one.type === "AssignmentPattern" ? one.left : one),
-      ),
-      fields,
-    });
   }
 
   /**
@@ -224,6 +188,62 @@ export class Sources {
   stemsOf(source: Source): string {
     return this.textOf(source).replaceAll(/(?<=[A-Za-z_$])\d+\b/g, "");
   }
+}
+
+/** Returns the sources in a syntax tree, sorted as in `Sources.all`, with their parents and children. */
+function sourcesIn(tree: AnyNode, fileAt: Sources["fileAt"]): Source[] {
+  const all: Source[] = [];
+  fullAncestor(tree, (node, _, way) => {
+    if (SOURCE_TYPE.test(node.type) && way.length > WRAPPER_DEPTH)
+      all.push(sourceAt(way, fileAt(node.start)));
+  });
+  all.sort((a, b) => a.start - b.start || b.end - a.end);
+  let open: Source | undefined;
+  for (const source of all) {
+    while (open !== undefined && open.end <= source.start) open = open.parent;
+    source.parent = open;
+    open?.children.push(source);
+    open = source;
+  }
+  return all;
+}
+
+function sourceAt(
+  way: readonly AnyNode[],
+  { path, origin }: ReturnType<Sources["fileAt"]>,
+): Source {
+  const [node, parent] = [way.at(-1)!, way.at(-2)!];
+  const isMethod =
+    parent.type === "MethodDefinition" ||
+    (parent.type === "Property" && (parent.method || parent.kind !== "init"));
+  const { start, end } = isMethod && parent.value === node ? parent : node;
+  const labels = [node.type.endsWith("Declaration") ? nameOf((node as Class).id) : ""];
+  const conditions = [];
+  for (let i = way.length - 2; i > 0 && !SOURCE_TYPE.test(way[i]!.type); i--) {
+    const [outer, inner] = [way[i]!, way[i + 1]!];
+    labels.push(labelIn(outer, inner));
+    if (outer.type === "IfStatement" && inner === outer.consequent)
+      conditions.push({ start: outer.test.start, end: outer.test.end });
+  }
+  const label = labels.filter(Boolean).toReversed().join(" ");
+  const fields = node.type.startsWith("Class") ? fieldsOf(node as Class) : undefined;
+  const nameEnd = node.type === "StaticBlock" ? start + "static {".length : node.start;
+  return {
+    start,
+    end,
+    nameEnd,
+    label,
+    conditions,
+    isDeclared: node.type.endsWith("Declaration") || parent.type === "VariableDeclarator",
+    file: path,
+    origin,
+    parent: undefined,
+    children: [],
+    parameters: ("params" in node ? node.params : []).map((one) =>
+      nameOf(one.type === "AssignmentPattern" ? one.left : one),
+    ),
+    fields,
+  };
 }
 
 /** Returns the text that `node` adds to the label of a function located in `child`, such as `save` for the declarator `save = () => …`. */
