@@ -1,14 +1,16 @@
 #!/bin/sh
-# Prints the path of bin/caxton of an earlier commit. The first call installs that commit into .cache/versions.
+# Prints the path of bin/caxton of an earlier commit. The first call installs that commit into the user's cache, for all clones.
 # Usage: sh scripts/earlier-version.sh COMMIT
 set -eu
 cd "$(dirname "$0")/.."
 
+versions=${XDG_CACHE_HOME:-$HOME/.cache}/caxton/versions
+
 # Prints the installed node_modules whose packages are most like those that a lockfile wants.
 nearest_packages() {
-  for list in node_modules/.installed-package-lock.json .cache/versions/*/node_modules/.installed-package-lock.json; do
+  for list in node_modules/.installed-package-lock.json "$versions"/*/node_modules/.installed-package-lock.json; do
     # A folder with a suffix is still being unpacked.
-    case $list in .cache/versions/*.*/node_modules/*) continue ;; esac
+    case $list in "$versions"/*.*/node_modules/*) continue ;; esac
     [ ! -f "$list" ] || echo "$(diff "$list" "$1" | grep -c '^>.*"integrity"') $(dirname "$list")"
   done | sort -n | sed -n '1s/^[0-9]* //p'
 }
@@ -28,8 +30,8 @@ if ! commit=$(git rev-parse --quiet --verify "$1^{commit}"); then
   echo "This clone has no commit $1. If it is shallow, run 'git fetch --unshallow'." >&2
   exit 1
 fi
-folder=$PWD/.cache/versions/$commit
-mkdir -p .cache/versions
+folder=$versions/$commit
+mkdir -p "$versions"
 # A second run for the same commit waits, and then finds the result of the first one.
 if command -v flock >/dev/null 2>&1; then
   exec 7>"$folder.lock"

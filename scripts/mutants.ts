@@ -86,10 +86,9 @@ process.once("exit", () => {
   rmSync(copy, { recursive: true, force: true });
 });
 cpSync(ROOT, copy, { recursive: true, filter: (path) => !NOT_COPIED.has(basename(path)) });
-// The tests of upgrades need the history, and install earlier versions. Those of Python need `npm run python`.
+// The tests of upgrades need the history. Those of Python need `npm run python`.
 mkdirSync(join(copy, ".cache"));
-mkdirSync(join(ROOT, ".cache/versions"), { recursive: true });
-for (const path of ["node_modules", ".git", ".cache/versions", ".cache/python"]) {
+for (const path of ["node_modules", ".git", ".cache/python"]) {
   if (existsSync(join(ROOT, path))) symlinkSync(join(ROOT, path), join(copy, path));
 }
 process.env["CAXTON_NATS_SERVER"] ??= natsServerPath();
