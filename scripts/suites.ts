@@ -85,8 +85,8 @@ async function prepareStarts(): Promise<boolean> {
   return true;
 }
 
-/** Resolves with the socket on which scripts/shared-builds.ts listens. That script ends with this process. */
-async function startSharedBuilds(): Promise<string> {
+/** Resolves with the socket on which scripts/shared-builds.ts listens, or with undefined if it fails. It ends with this process. */
+async function startSharedBuilds(): Promise<string | undefined> {
   const socket = join(scratch, "builds");
   const child = spawn(process.execPath, [join(ROOT, "scripts/shared-builds.ts"), socket], {
     stdio: ["pipe", "pipe", "inherit"],
@@ -94,7 +94,7 @@ async function startSharedBuilds(): Promise<string> {
   });
   child.unref();
   for await (const _ of child.stdout) return socket;
-  throw new Error("scripts/shared-builds.ts has ended before it listened.");
+  return undefined;
 }
 
 /** Completes a shallow clone that lacks earlier versions. If that fails, so do the suites that need them. */
@@ -122,10 +122,12 @@ function folderInMemory(): string | undefined {
 async function run(
   suite: Suite,
   [program, ...words]: readonly string[],
-  options: { readonly natsServer: string | undefined; readonly output: number | "inherit" },
+  options: {
+    readonly natsServer: string | undefined;
+    readonly buildsSocket: string | undefined;
+    readonly output: number | "inherit";
+  },
 ): Promise<number | undefined> {
-  const isSharing = "tests" in suite && SHARING_BUILDS.has(suite.tests.project);
-  const buildsSocket = isSharing ? await (sharedBuilds ??= startSharedBuilds()) : undefined;
   // A process group of its own, so that the processes the suite started end with it.
   const child = spawn(program!, words, {
     cwd: ROOT,
@@ -135,7 +137,7 @@ async function run(
       ...process.env,
       PATH: [join(ROOT, "node_modules/.bin"), process.env["PATH"] ?? "", ...TOOLS].join(":"),
       ...("tests" in suite && { SUITES_BUNDLED_ROOT: ROOT }),
-      SUITES_BUILDS_SOCKET: buildsSocket,
+      SUITES_BUILDS_SOCKET: options.buildsSocket,
       ...(options.natsServer !== undefined && { CAXTON_NATS_SERVER: options.natsServer }),
       ...(suite.inMemory === true && memory !== undefined && { TMPDIR: memory }),
     },
@@ -164,9 +166,16 @@ async function runCounted(suite: Suite, output: number | "inherit"): Promise<Cou
     failures: [`${suite.name}: ${why}`],
   });
   const finding = suite.hasOldestNats === true ? findNatsServer("oldest") : natsServer;
-  const options = { natsServer: startsServers(suite) ? await finding : undefined, output };
   if (startsServers(suite) && (await compiled) === false)
     return failure("the sources can't be bundled");
+  const sharesBuilds = "tests" in suite && SHARING_BUILDS.has(suite.tests.project);
+  const options = {
+    natsServer: startsServers(suite) ? await finding : undefined,
+    buildsSocket: sharesBuilds ? await (sharedBuilds ??= startSharedBuilds()) : undefined,
+    output,
+  };
+  if (sharesBuilds && options.buildsSocket === undefined)
+    return failure("the shared build processes don't start");
   if (startsServers(suite) && options.natsServer === undefined) return failure("no nats-server");
   if (suite.prepare !== undefined && (await run(suite, suite.prepare, options)) !== 0) {
     return failure(`'${suite.prepare.join(" ")}' failed`);
@@ -248,7 +257,7 @@ const natsServer = suites.some(startsServers) ? findNatsServer() : undefined;
 // Stores into NODE_COMPILE_CACHE, which vitest.config.ts has set.
 const compiled = suites.some(startsServers) ? prepareStarts() : undefined;
 
-let sharedBuilds: Promise<string> | undefined;
+let sharedBuilds: Promise<string | undefined> | undefined;
 
 const tally = process.env["SUITES_TALLY"];
 // Tests may run this script too.
