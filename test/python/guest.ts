@@ -100,15 +100,12 @@ const preparedImages = new Map<string, MemoryImage>();
 /** Returns the memory with the runtime of an earlier commit, or with today's. */
 function prepared(commit: string | undefined, hasApp: boolean): MemoryImage {
   return preparedImages.getOrInsertComputed(JSON.stringify([commit, hasApp]), () => {
-    const git = (...args: string[]): string =>
-      execFileSync("git", args, { cwd: RUNTIME, encoding: "utf8" });
-    const paths = commit ? git("ls-tree", "-r", "--name-only", commit).trim().split("\n") : [];
     // Later files of a program replace earlier ones.
-    const earlier = paths
-      .filter((path) => !path.endsWith("library.py"))
-      .map((path) => {
+    const earlier = (commit ? runtimeAt(commit) : [])
+      .filter(([path]) => !path.endsWith("library.py"))
+      .map(([path, text]) => {
         const own = path.endsWith("own.py") ? `OWN = {*${JSON.stringify(OWN_FILES)}}\n` : "";
-        return [path, git("show", `${commit}:./${path}`) + own] as const;
+        return [path, text + own] as const;
       });
     const compiled = compile(Buffer.concat([collected(hasApp).program, packed(earlier)]));
     const instance = instantiate();
@@ -116,6 +113,20 @@ function prepared(commit: string | undefined, hasApp: boolean): MemoryImage {
     instance.adapter.prepare!(compiled);
     return instance.image();
   });
+}
+
+/** Reads all files with one command, because a process of this size is slow to fork. */
+function runtimeAt(commit: string): (readonly [path: string, text: string])[] {
+  const git = (...args: string[]): Buffer =>
+    execFileSync("git", args, { cwd: RUNTIME, maxBuffer: Infinity });
+  const listed = git("ls-tree", "-r", "--long", commit).toString();
+  const files = [...listed.matchAll(/(\d+)\t(.+)/g)];
+  const contents = git("show", ...files.map(([, , path]) => `${commit}:./${path!}`));
+  let at = 0;
+  return files.map(([, bytes, path]) => [
+    path!,
+    contents.toString("utf8", at, (at += Number(bytes))),
+  ]);
 }
 
 function packed(files: readonly (readonly [path: string, text: string])[]): Buffer {

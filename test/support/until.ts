@@ -2,7 +2,10 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { TestRunner } from "vitest";
 
-const LOOK_MS = 20;
+const PAUSE_MS_MIN = 20;
+const PAUSE_MS_MAX = 200;
+/** Pauses grow, because many conditions call a server, which then has less time for what the test waits for. */
+const PAUSE_FACTOR = 1.1;
 
 /** Resolves when the condition is true. Prints the condition if the test times out before. */
 export async function until(isSo: () => boolean | Promise<boolean>): Promise<void> {
@@ -12,9 +15,9 @@ export async function until(isSo: () => boolean | Promise<boolean>): Promise<voi
   };
   signal?.addEventListener("abort", inVain);
   try {
-    while (!(await isSo())) {
+    for (let pauseMs = PAUSE_MS_MIN; !(await isSo()); pauseMs *= PAUSE_FACTOR) {
       signal?.throwIfAborted();
-      await delay(LOOK_MS);
+      await delay(Math.min(pauseMs, PAUSE_MS_MAX));
     }
   } finally {
     signal?.removeEventListener("abort", inVain);
