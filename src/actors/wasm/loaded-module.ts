@@ -32,7 +32,7 @@ export interface LoadedModule {
 }
 
 /** Caches modules that were compiled with a higher memory limit, keyed by the original module and then by the limit. */
-const larger = new WeakMap<LoadedModule, Map<number, WebAssembly.Module>>();
+const larger = new WeakMap<WebAssembly.Module, Map<number, WebAssembly.Module>>();
 
 /** Returns the module with the memory limit `pagesMax` instead of `before`. The result is cached per thread. */
 export function largerModule(
@@ -42,7 +42,7 @@ export function largerModule(
 ): WebAssembly.Module {
   const compile = (): WebAssembly.Module =>
     new WebAssembly.Module(withStrictGrowth(withMemoryLimit(loaded.bytes!, before, pagesMax)));
-  return larger.getOrInsert(loaded, new Map()).getOrInsertComputed(pagesMax, compile);
+  return larger.getOrInsert(loaded.module, new Map()).getOrInsertComputed(pagesMax, compile);
 }
 
 const images = new WeakMap<MemoryDelta, MemoryImage>();

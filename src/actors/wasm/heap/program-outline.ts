@@ -56,33 +56,36 @@ const recentRuntimes = new LruCache<string, ProgramOutline>(RUNTIMES_MAX);
 export function outlineOf(program: Uint8Array): ProgramOutline {
   return outlines.getOrInsertComputed(program, () => {
     const [runtime, bundle] = partsOf(program);
-    return new ProgramOutline(bundle, runtime.split("\n").length);
+    return new ProgramOutline(bundle.toString(), runtime.toString().split("\n").length);
   });
 }
 
-/** Returns the outline of the runtime, which is a bundle too. Programs with the same runtime usually get the same object. */
+/** Returns the outline of the runtime, which is a bundle too. Programs with the same runtime may or may not get the same object. */
 export function runtimeOutlineOf(program: Uint8Array): ProgramOutline {
   return runtimeOutlines.getOrInsertComputed(program, () => {
     const [runtime] = partsOf(program);
     const key = hash("sha256", runtime);
-    return recentRuntimes.get(key) ?? recentRuntimes.set(key, new ProgramOutline(runtime, 1));
+    return (
+      recentRuntimes.get(key) ?? recentRuntimes.set(key, new ProgramOutline(runtime.toString(), 1))
+    );
   });
 }
 
 /** Parses the author's bundle alone. The positions in the result are those in the whole program. */
 export function parseBundle(program: Uint8Array): Program {
   const [runtime, bundle] = partsOf(program);
-  return parseProgram(" ".repeat(runtime.length) + bundle);
+  return parseProgram(" ".repeat(runtime.toString().length) + bundle.toString());
 }
 
 export function parseRuntime(program: Uint8Array): Program {
-  return parseProgram(partsOf(program)[0]);
+  return parseProgram(partsOf(program)[0].toString());
 }
 
-function partsOf(program: Uint8Array): [runtime: string, bundle: string] {
-  const whole = Buffer.from(program).toString();
+/** Splits the bytes and not the text, because a cached slice of a string would keep the whole program in memory. */
+function partsOf(program: Uint8Array): [runtime: Buffer, bundle: Buffer] {
+  const whole = Buffer.from(program.buffer, program.byteOffset, program.length);
   const start = Math.max(0, whole.indexOf(BUNDLE_MARK));
-  return [whole.slice(0, start), whole.slice(start)];
+  return [whole.subarray(0, start), whole.subarray(start)];
 }
 
 export class ProgramOutline {

@@ -39,7 +39,7 @@ const FIELD = /(?<!\.)\.[\w$]+(?![\w$(])/g;
 const TEST_OF_ANY_KEY = /(?<!"|(const|let|var) \w+) in /;
 
 /** The results of `textWithHelpers`, which are the same for all actors. */
-const migrationTexts = new WeakMap<Source, string>();
+const migrationTexts = new WeakMap<Sources, Map<Source, string>>();
 
 export function oldNameProblem(from: string, to: string): string {
   return `it uses ${from}, but spec.upgrade.rename applies first. Use ${to} in the migration, or remove the rename`;
@@ -97,9 +97,9 @@ export function textWithHelpers(next: Sides["next"], code: Word): string {
   const ref = refOf(code) ?? 0;
   const source = next.index.numbers.has(ref) && sourceOf(next, next.objects.bytecodeOf(ref));
   if (!source) return "";
-  return migrationTexts.getOrInsertComputed(source, () =>
-    joinHelpers(sourcesOf(next.program), source),
-  );
+  const sources = sourcesOf(next.program);
+  const texts = migrationTexts.getOrInsert(sources, new Map());
+  return texts.getOrInsertComputed(source, () => joinHelpers(sources, source));
 }
 
 function joinHelpers(sources: Sources, source: Source): string {

@@ -16,7 +16,7 @@ type HostCall = (
   args: number,
 ) => number;
 
-/** By the interpreter, which most versions share, and then by the memory limit. */
+/** Keyed by the original module, and then by the memory limit. */
 const modules = new WeakMap<WebAssembly.Module, Map<number, WebAssembly.Module>>();
 const answers = new WeakMap<WasmInstance, Answer>();
 

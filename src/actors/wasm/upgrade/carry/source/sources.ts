@@ -53,8 +53,8 @@ const WRAPPER_DEPTH = 5;
 const FIELDS_MAX = 50;
 
 const known = new WeakMap<Uint8Array, Sources>();
-/** The sources in a runtime. The programs that begin with it share them. */
-const ofRuntimes = new WeakMap<ProgramOutline, readonly Source[]>();
+/** The functions of each runtime. Programs with that runtime share these objects, so none may key a fact of one program. */
+const runtimeSources = new WeakMap<ProgramOutline, readonly Source[]>();
 
 /** Returns the index of a program's text. It is built once per program and thread. */
 export function sourcesOf(program: Uint8Array): Sources {
@@ -109,7 +109,7 @@ export class Sources {
       bundleOf(tree),
       ({ start }) => this.fileAt(start).origin === AUTHOR,
     );
-    const ofRuntime = ofRuntimes.getOrInsertComputed(runtime, () =>
+    const ofRuntime = runtimeSources.getOrInsertComputed(runtime, () =>
       sourcesIn(parseRuntime(program), this.fileAt),
     );
     this.all = [...ofRuntime, ...sourcesIn(tree, this.fileAt)];
@@ -195,7 +195,7 @@ function sourcesIn(tree: AnyNode, fileAt: Sources["fileAt"]): Source[] {
   const all: Source[] = [];
   fullAncestor(tree, (node, _, way) => {
     if (SOURCE_TYPE.test(node.type) && way.length > WRAPPER_DEPTH)
-      all.push(sourceAt(way, fileAt(node.start)));
+      all.push(newSource(way, fileAt(node.start)));
   });
   all.sort((a, b) => a.start - b.start || b.end - a.end);
   let open: Source | undefined;
@@ -208,7 +208,7 @@ function sourcesIn(tree: AnyNode, fileAt: Sources["fileAt"]): Source[] {
   return all;
 }
 
-function sourceAt(
+function newSource(
   way: readonly AnyNode[],
   { path, origin }: ReturnType<Sources["fileAt"]>,
 ): Source {
