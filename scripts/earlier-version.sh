@@ -4,11 +4,11 @@
 set -eu
 cd "$(dirname "$0")/.."
 
-versions=${XDG_CACHE_HOME:-$HOME/.cache}/caxton/versions
+versions=${XDG_CACHE_HOME:-${HOME:-/tmp}/.cache}/caxton/versions
 
-# Prints the installed node_modules whose packages are most like those that a lockfile wants.
+# Prints the node_modules of an installed version whose packages are most like those that a lockfile wants.
 nearest_packages() {
-  for list in node_modules/.installed-package-lock.json "$versions"/*/node_modules/.installed-package-lock.json; do
+  for list in "$versions"/*/node_modules/.installed-package-lock.json; do
     # A folder with a suffix is still being unpacked.
     case $list in "$versions"/*.*/node_modules/*) continue ;; esac
     [ ! -f "$list" ] || echo "$(diff "$list" "$1" | grep -c '^>.*"integrity"') $(dirname "$list")"
@@ -16,11 +16,10 @@ nearest_packages() {
 }
 
 # Starts from hard links to those packages, and lets npm replace the ones that differ. This takes a tenth of the time of
-# `npm ci`, which setup.sh runs if it fails. npm replaces whole packages, but writes its own list in place. The folder's
-# contents are copied, because it may be a symbolic link, through which npm would change the original.
+# `npm ci`, which setup.sh runs if it fails. npm replaces whole packages, but writes its own list in place.
 reuse_packages() (
   nearest=$(nearest_packages "$1/package-lock.json") && [ -n "$nearest" ] &&
-    cp -al "$nearest/." "$1/node_modules" && cd "$1" &&
+    cp -al "$nearest" "$1/node_modules" && cd "$1" &&
     rm -f node_modules/.package-lock.json node_modules/.installed-package-lock.json &&
     npm install --no-save --ignore-scripts --include=dev --include=optional --no-audit --no-fund --loglevel=error >&2 &&
     cp package-lock.json node_modules/.installed-package-lock.json

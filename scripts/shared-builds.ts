@@ -24,7 +24,7 @@ const pools = new Map<string, BuildProcesses>();
 
 function build(request: BuildRequest): Promise<BuildOutcome> {
   const { buildCpuMsMax: asked, buildMemoryBytesMax } = request.limits;
-  // A test that lowers the CPU limit or sets the memory limit keeps both, so that its processes are replaced as often as a node's.
+  // A test that lowers the CPU limit or sets the memory limit gets the limits that it asked for, so that its processes are replaced as often as a node's.
   const mayRaiseCpu =
     asked >= USUAL.buildCpuMsMax && buildMemoryBytesMax === USUAL.buildMemoryBytesMax;
   const buildCpuMsMax = mayRaiseCpu ? Math.max(asked, CPU_MS_MAX) : asked;

@@ -21,5 +21,7 @@ runs:
       shell: bash
     - uses: actions/cache@v4
       with:
-        path: ~/.cache/caxton
+        path: |
+          ~/.cache/caxton/*
+          !~/.cache/caxton/versions
         key: caxton-${{ runner.arch }}-${{ hashFiles('scripts/python/**') }}
