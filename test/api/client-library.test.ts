@@ -272,14 +272,34 @@ test("close() ends calls in flight", async () => {
   expect(await reading).toMatchObject({ code: "CANCELLED" });
 });
 
-test("after kill -9 and a restart, asks take effect once, and a subscription has no gap or repeat", async () => {
-  await deploy("watched");
-  const events = caxton.subscribe({ address: "default/watched" });
+test("asks continue after kill -9 and a restart, and each takes effect once", async () => {
+  const to = "default/adder/survivor";
+  let asked = 0;
+  let isOver = false;
+  const asking = Array.from({ length: 4 }, async () => {
+    while (!isOver) {
+      asked++;
+      await caxton.ask(to, "1");
+    }
+  });
+  await caxton.ask(to, "0");
+  await server.kill("SIGKILL");
+  const { directory, grpcPort } = server;
+  server = await startServerProcess({ directory, sets: [`api.grpc.port=${grpcPort}`] });
+  await caxton.ask(to, "0");
+  isOver = true;
+  await Promise.all(asking);
+  const { text } = await caxton.ask(to, "0");
+  expect(text).toBe(`${asked} ${asked + 3}`);
+});
+
+test("a subscription continues after kill -9 and a restart without a gap or a repeat", async () => {
+  const events = caxton.subscribe({ address: "default/adder" });
   await events.opened;
   const sent: string[] = [];
   const send = async (count: number): Promise<void> => {
     for (let i = 0; i < count; i++) {
-      const { id } = await caxton.send(`default/watched/${i % 5}`, "1");
+      const { id } = await caxton.send(`default/adder/watched${i % 5}`, "1");
       sent.push(id);
     }
   };
@@ -295,25 +315,9 @@ test("after kill -9 and a restart, asks take effect once, and a subscription has
   await expect.poll(() => seen.length).toBe(1);
   await send(20);
   await expect.poll(() => seen.length).toBeGreaterThan(1);
-  const to = "default/adder/survivor";
-  let asked = 0;
-  let isOver = false;
-  const asking = Array.from({ length: 4 }, async () => {
-    while (!isOver) {
-      asked++;
-      await caxton.ask(to, "1");
-    }
-  });
-  await caxton.ask(to, "0");
-
   await server.kill("SIGKILL");
   const { directory, grpcPort } = server;
   server = await startServerProcess({ directory, sets: [`api.grpc.port=${grpcPort}`] });
-
-  await caxton.ask(to, "0");
-  isOver = true;
-  await Promise.all(asking);
-  expect((await caxton.ask(to, "0")).text).toBe(`${asked} ${asked + 3}`);
   await send(20);
   await reading;
   expect(seen.sort()).toEqual(sent.sort());

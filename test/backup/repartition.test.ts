@@ -223,7 +223,7 @@ test.for(["embedded", "jetstream"])(
       const env = { CAXTON_FAULT_POINT: `repartition.${point}` };
       expect(await repartition(count, 2 * count, [], env)).toEqual({ code: null, output: "" });
       const isDecided = i > 0;
-      // From the first append on, the record of the split and the streams are the same at each point.
+      // Later points leave the same record and partition count, so their refusal would repeat this one.
       if (i <= points.indexOf("appending:3")) {
         const refused = await runServerToItsEnd(optionsOf(isDecided ? count : 2 * count));
         expect(refused.stderr).toContain(
@@ -263,8 +263,8 @@ test("repeated webhooks are recognised, and a limit that would forget them refus
     const response = await fetch(url, { method: "POST", headers, body: "1" });
     expect(response.status, await response.text()).toBe(200);
   };
-  // The receipts of each of the two partitions need more than their quarter of 64 KiB.
-  const webhooks = 1400;
+  // Each of the two partitions gets 800 receipts of 24 bytes, which exceed its quarter of 64 KiB.
+  const webhooks = 1600;
   const deliverAll = async (server: ServerProcess) => {
     for (let from = 0; from < webhooks; from += 50)
       await Promise.all(Array.from({ length: 50 }, (_, i) => deliver(server, from + i)));

@@ -18,7 +18,7 @@ const [BURST, WINDOW] = [4, 200];
 /** The pause between the rounds of a load leaves CPU time to the move. */
 const PAUSE_MS = 20;
 /** A trace searches all logs, which may take longer than its default limit on a busy machine. */
-const SEARCH_MS = 120_000;
+const SEARCH_MS = 80_000;
 
 let cluster: TestCluster;
 
@@ -43,8 +43,8 @@ const MOVES = [
   { name: "kill", away: () => cluster.kill("c"), back: () => cluster.add("c") },
 ];
 
-/** Resolves when the partitions have left node c and returned. Runs `meanwhile` in between. */
-type Move = (meanwhile?: () => Promise<void>) => Promise<void>;
+/** Resolves when the partitions have left node c and returned. Runs `before` as they begin to leave, and `meanwhile` in between. */
+type Move = (steps?: { before?: () => void; meanwhile?: () => Promise<void> }) => Promise<void>;
 type Case = (name: string, move: Move) => Promise<void>;
 
 describe.each(MOVES)("over a $name of the owner", ({ name, away, back }) => {
@@ -54,17 +54,18 @@ describe.each(MOVES)("over a $name of the owner", ({ name, away, back }) => {
     const waiting: Parameters<Move>[0][] = [];
     const allWait = Promise.withResolvers<undefined>();
     const moved = allWait.promise.then(async () => {
+      for (const steps of waiting) steps?.before?.();
       await away();
       await spreadOver(through("a"), ["a", "b"]);
       try {
-        for (const meanwhile of waiting) await meanwhile?.();
+        for (const steps of waiting) await steps?.meanwhile?.();
       } finally {
         await back();
         await spreadOver(through("a"), IDS);
       }
     });
-    const move: Move = (meanwhile) => {
-      if (waiting.push(meanwhile) === cases.length) allWait.resolve(undefined);
+    const move: Move = (steps) => {
+      if (waiting.push(steps) === cases.length) allWait.resolve(undefined);
       return moved;
     };
     await Promise.all(cases.map((each) => each(name, move)));
@@ -128,11 +129,15 @@ async function streamKeepsOrder(name: string, move: Move): Promise<void> {
   const actors = actorsOf("sequence", `streamed-${name}`);
   const client = clientOf(cluster.node("b"), { attemptsMax: Infinity });
   const sent: Promise<unknown>[] = [];
-  await roundsDuring(move, async () => {
-    for (let i = 0; i < BURST; i++) {
+  const send = (count: number): void => {
+    for (let i = 0; i < count; i++) {
       const content = `stream ${sent.length + 1}`;
       sent.push(Promise.all(actors.map((actor) => client.send(actor, content))));
     }
+  };
+  const moveWithFullWindow = () => move({ before: () => send(WINDOW) });
+  await roundsDuring(moveWithFullWindow, async () => {
+    send(BURST);
     await sent.at(-WINDOW);
   });
   const last = (await Promise.all(sent)).length;
@@ -196,10 +201,7 @@ async function traceHasAllSteps(name: string, move: Move): Promise<void> {
     expect(handled).toHaveLength(3 * ids.length);
   };
   await askAround();
-  await move(async () => {
-    await askAround();
-    await expectTrace("b");
-  });
+  await move({ meanwhile: () => askAround().then(() => expectTrace("b")) });
   await askAround();
   for (const id of IDS) await expectTrace(id);
 }
@@ -218,10 +220,12 @@ async function agentStaysSuspended(name: string, move: Move): Promise<void> {
   await through("c").agents.suspendAgent({ namespace: "default", name: "adder" });
   for (const id of IDS) await expectSuspended(id);
   for (const actor of actors) await through("a").send(actor, "1");
-  await move(() => expectSuspended("b"));
-  await expectSuspended("c");
-
-  await through("b").agents.resumeAgent({ namespace: "default", name: "adder" });
+  try {
+    await move({ meanwhile: () => expectSuspended("b") });
+    await expectSuspended("c");
+  } finally {
+    await through("b").agents.resumeAgent({ namespace: "default", name: "adder" });
+  }
   // The messages that were sent meanwhile have waited.
   await addToAll(through("c"), key, 2);
 }

@@ -94,7 +94,9 @@ describe("in the place of a stopped node", () => {
     await machines.stop("SIGTERM", "c");
   }
 
-  afterAll(() => machines.start("c"));
+  afterAll(async () => {
+    if (!machines.running.has("c")) await machines.start("c");
+  });
 
   test("refuses a second node with the id of a running one", async () => {
     await stopC();

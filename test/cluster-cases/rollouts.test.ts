@@ -53,8 +53,6 @@ test.each(["the leader", "the node that drives it"])(
     expect([2, 3, 4, 5].filter(isInFirstStep)).toHaveLength(1);
     expect(reached.length / KEYS).toBeCloseTo(FIRST_PERCENT / 100, 1);
 
-    // The kill is over, so one run of the good version is enough: the one in which the driver has moved.
-    if (victim === "the leader") return;
     await deployTally(client, "tally", { label: "B", spec: { upgrade } });
     expect(await ending()).toMatchObject({ code: 0 });
     await expect.poll(labels).toEqual(["B"]);

@@ -1,5 +1,6 @@
 /** Agents on three nodes make transfers in PostgreSQL through tasks. */
 import { type ChildProcess, spawn } from "node:child_process";
+import { EventEmitter, once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -94,6 +95,7 @@ test(`${TOTAL} transfers take effect once while nodes, programs and the database
   const programs = [startProgram(), startProgram()];
 
   const confirmed: number[] = [];
+  const progress = new EventEmitter();
   let faultsDone = 0;
   const work = async (actor: number): Promise<void> => {
     for (let order = 0; order < ORDERS; order++) {
@@ -113,6 +115,7 @@ test(`${TOTAL} transfers take effect once while nodes, programs and the database
       });
       expect(reply.json()).toMatchObject(inputs.map(({ id }) => ({ result: String(id) })));
       for (const { id } of inputs) confirmed.push(id);
+      progress.emit("confirmed");
     }
   };
   const killProgram = (): void => {
@@ -126,7 +129,8 @@ test(`${TOTAL} transfers take effect once while nodes, programs and the database
   ];
   const disturb = async (): Promise<void> => {
     for (const [i, fault] of faults.entries()) {
-      await until(() => confirmed.length >= (i * ORDERS_PER_FAULT + 1) * AT_ONCE);
+      while (confirmed.length < (i * ORDERS_PER_FAULT + 1) * AT_ONCE)
+        await once(progress, "confirmed");
       // The fault meets transfers that are under way.
       expect(confirmed.length).toBeLessThan((i + 1) * ORDERS_PER_FAULT * AT_ONCE);
       await fault();

@@ -33,7 +33,7 @@ async function start(directory: string, engine = "embedded"): Promise<[ServerPro
   return [server, new Wire(server.endpoint)];
 }
 
-/** Has a process of its own, because the command starts another program that writes its output. */
+/** Runs `backup restore` in its own process, because the command starts another program that writes its output. */
 function restore(...options: string[]): Promise<{ code: number | null; output: string }> {
   const args = ["backup", "restore", ...options];
   return new Promise((resolve) => {

@@ -24,7 +24,8 @@ beforeAll(async () => {
 
 beforeEach(async () => {
   const env = { CAXTON_ENDPOINT: cluster.node("a").server.endpoint };
-  expect((await runCommand(["cluster", "rebalance", "--wait"], env)).stdout).toContain("b 2");
+  const rebalance = async () => (await runCommand(["cluster", "rebalance", "--wait"], env)).stdout;
+  await expect.poll(rebalance).toContain("b 2");
 });
 
 afterAll(() => cluster.dispose());

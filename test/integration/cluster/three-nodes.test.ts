@@ -12,8 +12,8 @@ import { runCommand } from "../../support/command-line.ts";
 import { bytes, fixtureModule, manifest, Wire } from "../../support/wire.ts";
 
 const ACTORS = 12;
-/** Between the calls of one caller. Together they call each few milliseconds. */
-const PAUSE_MS = 50;
+/** Each caller pauses this much longer than the one before, so that they don't call in bursts. */
+const PAUSE_STEP_MS = 5;
 
 let cluster: TestCluster;
 
@@ -62,7 +62,7 @@ test("callers notice nothing while a node is stopped, started again and given pa
     for (let calls = 1; !isOver; calls++) {
       const sum = await wires[calls % 2]!.askText(`default/adder/m${actor}`, "1");
       expect(sum.split(" ")[0]).toBe(String(calls));
-      await delay(PAUSE_MS);
+      await delay(actor * PAUSE_STEP_MS);
     }
   });
   const restart = async (): Promise<void> => {

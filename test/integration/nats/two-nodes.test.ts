@@ -8,8 +8,8 @@ import { removeFolders, temporaryFolder } from "./support.ts";
 
 const SOON = { timeout: 30_000, interval: 50 };
 const SENDERS = 8;
-/** Between the messages of one sender. Together they send each few milliseconds. */
-const PAUSE_MS = 25;
+/** Each sender pauses this much longer than the one before, so that they don't send in bursts. */
+const PAUSE_STEP_MS = 5;
 
 const opened: { stop(): Promise<unknown> }[] = [];
 afterEach(async () => {
@@ -44,7 +44,7 @@ async function sendUntilRefused(wire: Wire, sender: number): Promise<number> {
     } catch {
       return acked;
     }
-    await delay(PAUSE_MS);
+    await delay(sender * PAUSE_STEP_MS);
   }
 }
 
