@@ -2,11 +2,9 @@
  * Builds the deployments of all nodes that tests start, in build processes that stay warm. Each connection has one build.
  * Usage: node scripts/shared-builds.ts SOCKET. It prints a line when it listens, and ends with its standard input.
  */
-import { hash } from "node:crypto";
 import { createServer, type Socket } from "node:net";
 import { buffer } from "node:stream/consumers";
 import { deserialize, serialize } from "node:v8";
-import { LruCache } from "../src/base/collections/lru-cache.ts";
 import { loadConfig } from "../src/base/config/config.ts";
 import { ensureError } from "../src/base/errors.ts";
 import { BuildProcesses } from "../src/compile/pipeline/build-processes.ts";
@@ -17,7 +15,6 @@ const USUAL = loadConfig({}).limits;
 const CPU_MS_MAX = 10 * USUAL.buildCpuMsMax;
 /** Each node enforces its own `buildsMax`. */
 const BUILDS_MAX = 64;
-const KEPT_BYTES_MAX = 1024 ** 3;
 
 /** One pool for each set of limits, because some tests lower them. */
 const pools = new Map<string, BuildProcesses>();
@@ -33,17 +30,9 @@ function build(request: BuildRequest): Promise<BuildOutcome> {
   return pools.getOrInsertComputed(key, () => new BuildProcesses(limits)).run(request);
 }
 
-/** Successful builds, by the hash of their request. Many tests deploy the same agents. */
-const answers = new LruCache<string, Buffer>(KEPT_BYTES_MAX);
-
 async function answer(socket: Socket): Promise<Buffer> {
-  const request = await buffer(socket.iterator({ destroyOnReturn: false }));
-  const key = hash("sha256", request);
-  const known = answers.get(key);
-  if (known !== undefined) return known;
-  const outcome = await build(deserialize(request) as BuildRequest);
-  const bytes = serialize(outcome);
-  return outcome.kind === "built" ? answers.set(key, bytes, bytes.length) : bytes;
+  const bytes = await buffer(socket.iterator({ destroyOnReturn: false }));
+  return serialize(await build(deserialize(bytes) as BuildRequest));
 }
 
 const server = createServer({ allowHalfOpen: true }, (socket) => {
