@@ -425,9 +425,51 @@ export const BEHAVIOURS = {
   ...SECURITY,
 };
 
-/** Each begins while its client calls node a. It resolves with a function that goes on after the kill of that node. */
+/**
+ * Each begins while its client calls node a. It resolves with a function that goes on after the kill of that node.
+ * They begin in this order. The last ones call without a pause, which would slow the beginning of all others.
+ */
 export const ACROSS_A_KILL: Record<string, (scene: Scene) => Promise<() => Promise<void>>> = {
   ...TASKS_ACROSS_A_KILL,
+
+  async "gets the reply to a repeated ask for parts, in every partition"(scene) {
+    const client = await scene.connect();
+    const actors = actorsOf("counter", scene.name);
+    const ask = () =>
+      Promise.all(actors.map((to) => client("ask", { to, text: "", messageId: "1", parts: true })));
+    await ask();
+    await framesReported(scene);
+    return async () => {
+      for (const reply of await ask())
+        expect(reply).toMatchObject({ duplicate: true, content: "1" });
+    };
+  },
+
+  async "continues subscriptions with nothing missed or doubled, in every partition"(scene) {
+    const client = await scene.connect();
+    const actors = actorsOf("counter", scene.name);
+    const subscriptions = await Promise.all(actors.map((to) => subscribed(client, to)));
+    const sent = range(10).map(String);
+    const send = async (texts: string[]): Promise<void> => {
+      for (const text of texts) await Promise.all(actors.map((to) => scene.admin.send(to, text)));
+    };
+    await send(sent.slice(0, 5));
+    return async () => {
+      await send(sent.slice(5));
+      for (const { texts } of subscriptions) {
+        await vi.waitFor(() => expect(texts()).toEqual(sent), PATIENTLY);
+      }
+    };
+  },
+
+  async "passes on each part of a reply once, in every partition"(scene) {
+    const client = await scene.connect();
+    const writers = actorsOf("counter", scene.name);
+    const streams = await Promise.all(writers.map((to) => streaming(scene, client, to)));
+    return async () => {
+      await Promise.all(streams.map(({ finish }) => finish()));
+    };
+  },
 
   async "counts exactly, without an error"(scene) {
     const client = await scene.connect();
@@ -472,45 +514,6 @@ export const ACROSS_A_KILL: Record<string, (scene: Scene) => Promise<() => Promi
       for (let at = 0; at < count; at += 25)
         expectNumbers(texts().slice(at, at + 25), expected, state.isOrdered);
       for (const to of receivers) expect(await countOf(scene, to)).toBe(count);
-    };
-  },
-
-  async "passes on each part of a reply once, in every partition"(scene) {
-    const client = await scene.connect();
-    const writers = actorsOf("counter", scene.name);
-    const streams = await Promise.all(writers.map((to) => streaming(scene, client, to)));
-    return async () => {
-      await Promise.all(streams.map(({ finish }) => finish()));
-    };
-  },
-
-  async "gets the reply to a repeated ask for parts, in every partition"(scene) {
-    const client = await scene.connect();
-    const actors = actorsOf("counter", scene.name);
-    const ask = () =>
-      Promise.all(actors.map((to) => client("ask", { to, text: "", messageId: "1", parts: true })));
-    await ask();
-    await framesReported(scene);
-    return async () => {
-      for (const reply of await ask())
-        expect(reply).toMatchObject({ duplicate: true, content: "1" });
-    };
-  },
-
-  async "continues subscriptions with nothing missed or doubled, in every partition"(scene) {
-    const client = await scene.connect();
-    const actors = actorsOf("counter", scene.name);
-    const subscriptions = await Promise.all(actors.map((to) => subscribed(client, to)));
-    const sent = range(10).map(String);
-    const send = async (texts: string[]): Promise<void> => {
-      for (const text of texts) await Promise.all(actors.map((to) => scene.admin.send(to, text)));
-    };
-    await send(sent.slice(0, 5));
-    return async () => {
-      await send(sent.slice(5));
-      for (const { texts } of subscriptions) {
-        await vi.waitFor(() => expect(texts()).toEqual(sent), PATIENTLY);
-      }
     };
   },
 };

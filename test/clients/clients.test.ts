@@ -15,7 +15,7 @@ import { Driver } from "./driver.ts";
 import { install, type Language, LANGUAGES, outputOfExample, run } from "./languages.ts";
 import type { Scene } from "./scene.ts";
 import { type SecureCluster, startSecureCluster } from "./secure-cluster.ts";
-import { beginOutage, HELD, serving, TASKS, TASKS_ACROSS_A_KILL } from "./task-behaviours.ts";
+import { beginOutage, HELD, serving, TASKS } from "./task-behaviours.ts";
 import { TaskNode, taskOf } from "./task-node.ts";
 
 const BEHAVIOUR_MS_MAX = 120_000;
@@ -154,7 +154,7 @@ describe("with a single server", { timeout: BEHAVIOUR_MS_MAX }, () => {
         await agent.run({ queue, inputs: ["hold"], idempotencyKey: "new" }, `${queue}-2`),
       ).toMatchObject(HELD);
       expect(
-        program.attempts().map(({ key }) => key),
+        (await program.attempted(1)).map(({ key }) => key),
         queue,
       ).toEqual(["new"]);
       await program.stop();
@@ -180,19 +180,17 @@ describe("with a single server", { timeout: BEHAVIOUR_MS_MAX }, () => {
 });
 
 describe("across the kill of its node", { timeout: BEHAVIOUR_MS_MAX }, () => {
-  const cases = LANGUAGES.flatMap((language) =>
-    Object.entries(ACROSS_A_KILL).map(([title, begin]) => ({ language, title, begin })),
+  const cases = Object.keys(ACROSS_A_KILL).flatMap((title) =>
+    LANGUAGES.map((language) => ({ language, title })),
   );
   let outcomes: Promise<void>[];
 
   beforeAll(async () => {
-    // The other cases call without a pause. Beside them, the tasks would take so long to begin that those calls time out.
-    const early = cases.map(({ language, title, begin }) =>
-      title in TASKS_ACROSS_A_KILL ? begin(sceneOf(language)) : undefined,
-    );
-    await Promise.allSettled(early.filter((each) => each !== undefined));
-    const begun = cases.map(({ language, begin }, i) => early[i] ?? begin(sceneOf(language)));
-    await Promise.allSettled(begun);
+    const begun: Promise<() => Promise<void>>[] = [];
+    for (const begin of Object.values(ACROSS_A_KILL)) {
+      begun.push(...LANGUAGES.map((language) => begin(sceneOf(language))));
+      await Promise.allSettled(begun);
+    }
     await cluster.nodes.kill("a");
     outcomes = begun.map(async (goOn) => (await goOn)());
     await Promise.allSettled(outcomes);
