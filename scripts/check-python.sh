@@ -1,5 +1,5 @@
 #!/bin/sh
-# Checks format, lint and types of the typed parts of the Python runtime. Installs its tools into .cache/ at the first run.
+# Checks format, lint and types of the typed parts of the Python runtime. Installs its tools at the first run.
 set -eu
 cd "$(dirname "$0")/../sdk/python"
 

@@ -1,12 +1,12 @@
 #!/bin/sh
 # Prints the path of a Chromium for tests: CAXTON_CHROMIUM, or one on PATH. If the machine has none, unpacks the distribution's
-# packages into .cache/. Needs no root rights and installs nothing outside this folder. Writes its progress to standard error.
+# packages into the folder of tools-folder.sh. Needs no root rights. Writes its progress to standard error.
 set -eu
 cd "$(dirname "$0")/.."
 # shellcheck source=/dev/null
 . scripts/debian-packages.sh
 
-cache=$PWD/.cache/chromium
+cache=$(sh scripts/tools-folder.sh)/chromium
 
 find_one() {
   command -v "${CAXTON_CHROMIUM:-chromium}" || command -v google-chrome || command -v "$cache/chromium"
@@ -17,13 +17,12 @@ if ! command -v apt-get >/dev/null 2>&1; then
   echo "chromium: there is none, and no apt-get to fetch one. Install Chromium or Chrome, and name it in CAXTON_CHROMIUM." >&2
   exit 1
 fi
-mkdir -p .cache
 if command -v flock >/dev/null 2>&1; then
-  exec 9>.cache/chromium.lock
+  exec 9>"$cache.lock"
   flock 9
   find_one && exit
 fi
-work=$(mktemp -d "$PWD/.cache/chromium-fetch.XXXXXX")
+work=$(mktemp -d "$cache-fetch.XXXXXX")
 trap 'rm -rf "$work"' EXIT
 trap 'exit 130' INT TERM
 

@@ -1,10 +1,10 @@
 #!/bin/sh
-# Prints the path of bin/caxton of an earlier commit. The first call installs that commit into the user's cache, for all clones.
+# Prints the path of bin/caxton of an earlier commit. The first call installs that commit into the folder of tools-folder.sh.
 # Usage: sh scripts/earlier-version.sh COMMIT
 set -eu
 cd "$(dirname "$0")/.."
 
-versions=${XDG_CACHE_HOME:-${HOME:-/tmp}/.cache}/caxton/versions
+versions=$(sh scripts/tools-folder.sh)/versions
 
 # Prints the node_modules of an installed version whose packages are most like those that a lockfile wants.
 nearest_packages() {

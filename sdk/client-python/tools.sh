@@ -1,14 +1,20 @@
 #!/bin/sh
-# Installs Python packages into an environment below .cache/, unless it has them, and prints the folder of its programs.
+# Installs Python packages into an environment in the folder of scripts/tools-folder.sh, unless it has them, and prints the folder of its programs.
 # Usage: tools.sh NAME REQUIREMENT...
 set -eu
-environment=$(cd "$(dirname "$0")/../.." && pwd)/.cache/client-python-$1
+name=$1
 shift
-wanted="$(python3 --version) $*"
-if [ "$(cat "$environment/installed" 2>/dev/null)" != "$wanted" ]; then
+# Clones may want different versions.
+key=$(echo "$(python3 --version) $*" | cksum | cut -d ' ' -f 1)
+environment=$(sh "$(dirname "$0")/../../scripts/tools-folder.sh")/python-$name-$key
+if command -v flock >/dev/null 2>&1; then
+  exec 9>"$environment.lock"
+  flock 9
+fi
+if [ ! -f "$environment/installed" ]; then
   python3 -c 'import sys; sys.version_info >= (3, 15) or sys.exit("python3 must be version 3.15 or newer.")'
   python3 -m venv --clear "$environment"
   "$environment/bin/pip" install --quiet --disable-pip-version-check --only-binary :all: "$@" >&2
-  echo "$wanted" >"$environment/installed"
+  touch "$environment/installed"
 fi
 echo "$environment/bin"

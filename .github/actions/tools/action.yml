@@ -23,5 +23,5 @@ runs:
       with:
         path: |
           ~/.cache/caxton/*
-          !~/.cache/caxton/versions
+          !~/.cache/caxton/tools
         key: caxton-${{ runner.arch }}-${{ hashFiles('scripts/python/**') }}
