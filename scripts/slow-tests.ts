@@ -1,8 +1,15 @@
 /**
  * The test files that CI leaves to `.ci/nightly`, by suite. `npm run test:slow` runs them. A file belongs here if it takes
- * long, and if files that stay try the same feature and its failures. No file that docs/reference/guarantees.md cites does.
+ * long, and if files that stay try the same feature. Add no file that docs/reference/guarantees.md cites, and none that is
+ * the only test of a failure.
  */
 export const SLOW_TESTS: Readonly<Record<string, readonly string[]>> = {
+  agents: [
+    "test/agents/variables/conversion-matrix.test.ts",
+    "test/agents/variables/migration-matrix.test.ts",
+  ],
+  releases: ["test/releases/second-week.test.ts"],
+  web: ["test/web/templates.test.ts"],
   integration: [
     "test/integration/nats/account-limits.test.ts",
     "test/integration/nats/gateway-events.test.ts",
@@ -13,6 +20,7 @@ export const SLOW_TESTS: Readonly<Record<string, readonly string[]>> = {
     "test/integration/storage-copy.test.ts",
   ],
   python: [
+    "test/python/conversion-matrix.test.ts",
     "test/python/frameworks.test.ts",
     "test/python/history-property.test.ts",
     "test/python/releases.test.ts",
@@ -30,6 +38,7 @@ export const SLOW_TESTS: Readonly<Record<string, readonly string[]>> = {
   history: ["test/backup/history-from-archive.test.ts"],
   upgrade: [
     "test/upgrade/deployments.test.ts",
+    "test/upgrade/large-packages.test.ts",
     "test/upgrade/migration.test.ts",
     "test/upgrade/teams.test.ts",
     "test/upgrade/web.test.ts",

@@ -1,45 +1,15 @@
 /** An upgrade carries the data of real packages, and leaves their caches. */
-import { execFileSync } from "node:child_process";
-import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
-import { bundleAgent } from "../../src/base/bundling/bundling.ts";
 import { checked } from "../agents/variables/checked.ts";
 import { side } from "../support/edit-marks.ts";
-import { build, type Changes, Running } from "../agents/variables/versions.ts";
+import { type Changes, Running } from "../agents/variables/versions.ts";
+import { built, expectToTakeEdit, installPackages, usedAndEdited } from "./package-agents.ts";
 import { WITH_CACHES, WITH_DATA } from "./programs-with-caches.ts";
 import { STATEFUL } from "./programs-with-data.ts";
 
-const PAGES = 1024;
-const listed = join(import.meta.dirname, "packages");
-const folder = join(import.meta.dirname, "../../.cache/npm-packages");
+beforeAll(installPackages);
 
-beforeAll(() => {
-  const [lock, installed] = [join(listed, "package-lock.json"), join(folder, "installed")];
-  if (existsSync(installed) && readFileSync(installed).equals(readFileSync(lock))) return;
-  cpSync(listed, folder, { recursive: true });
-  execFileSync("npm", ["ci", "--ignore-scripts", "--omit=optional", "--no-audit"], { cwd: folder });
-  cpSync(lock, installed);
-}, 600_000);
-
-async function built(source: string) {
-  writeFileSync(join(folder, "agent.ts"), source);
-  return build((await bundleAgent(folder, "agent.ts")).text, PAGES);
-}
-
-async function usedAndEdited(source: string) {
-  const actor = new Running(await built(source));
-  for (const text of "ab") actor.ask(text);
-  return { actor, edited: await built(source.replaceAll("first", "second")) };
-}
-
-test.each(Object.entries(WITH_CACHES))("an agent with %s takes an edit", async (_, source) => {
-  const { actor, edited } = await usedAndEdited(source);
-  const upgraded = actor.upgrade(edited);
-  expect(upgraded.report).toMatchObject({ lost: [], notes: [] });
-  expect(upgraded.ask("c")).toBe("3");
-  expect(upgraded.upgrade(actor.code, { isRollback: true }).report!.lost).toEqual([]);
-});
+test.each(Object.entries(WITH_CACHES))("an agent with %s takes an edit", expectToTakeEdit);
 
 test("a running machine of xstate can be kept from an edit", async () => {
   const { actor, edited } =

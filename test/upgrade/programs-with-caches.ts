@@ -77,24 +77,6 @@ export const WITH_CACHES: Readonly<Record<string, string>> = {
       history.push(...(await generateText({ model, tools, system: "first", prompt: text, stopWhen: stepCountIs(3) })).response.messages);
     await agent.generate({ prompt: text })`,
   ),
-  "@openai/agents": program(
-    `${AGENTS} const session = new MemorySession(); let history = [], current = agent;`,
-    `await run(agent, text, { session }); ({ history, lastAgent: current } = await run(current, [...history, { role: "user", content: text }]));
-    globalThis.chosen = [agent]`,
-  ),
-  LangGraph: program(
-    `${GRAPH}
-    const agent = createReactAgent({ llm: model(), tools, prompt: "first", checkpointer: new MemorySaver() });
-    const chain = ChatPromptTemplate.fromMessages([["system", "first"], ["user", "{text}"]]).pipe(model()), history = [];
-    const step = async () => ({ messages: [await chain.invoke({ text: "first" })] });
-    const graph = new StateGraph(MessagesAnnotation).addNode("step", step).addEdge("__start__", "step").compile();`,
-    `await agent.invoke({ messages: [["user", text]] }, thread); history.push(...(await graph.invoke({ messages: [["user", text]] })).messages)`,
-  ),
-  "@langchain/anthropic": program(
-    `import { ChatAnthropic } from "@langchain/anthropic";
-    const model = new ChatAnthropic({ model: "m", apiKey: "none", clientOptions: options }), history = [];`,
-    `history.push(await model.invoke([["system", "first"], ["user", text]]))`,
-  ),
   "small libraries": program(
     `import _ from "lodash"; import { DateTime } from "luxon"; import Mustache from "mustache"; import { nanoid } from "nanoid";
     import { v4, v7 } from "uuid"; import { createActor, createMachine } from "xstate";
@@ -114,6 +96,28 @@ export const WITH_CACHES: Readonly<Record<string, string>> = {
     i18next.init({ lng: "en", initAsync: false, resources: { en: { translation: { hi: "first" } } } });`,
     `const all = [fuse.search("first")[0].item.q, await queue.add(() => render({ all: [""] })), i18next.t("hi", { count: 1 })];
     if (all.some((one) => one !== "first") || queue.concurrency !== "first".length) return all.join()`,
+  ),
+};
+
+/** Like `WITH_CACHES`. `WITH_DATA` has further programs with the first two, and the third combines LangChain with Anthropic's package. */
+export const LARGE_WITH_CACHES: Readonly<Record<string, string>> = {
+  "@openai/agents": program(
+    `${AGENTS} const session = new MemorySession(); let history = [], current = agent;`,
+    `await run(agent, text, { session }); ({ history, lastAgent: current } = await run(current, [...history, { role: "user", content: text }]));
+    globalThis.chosen = [agent]`,
+  ),
+  LangGraph: program(
+    `${GRAPH}
+    const agent = createReactAgent({ llm: model(), tools, prompt: "first", checkpointer: new MemorySaver() });
+    const chain = ChatPromptTemplate.fromMessages([["system", "first"], ["user", "{text}"]]).pipe(model()), history = [];
+    const step = async () => ({ messages: [await chain.invoke({ text: "first" })] });
+    const graph = new StateGraph(MessagesAnnotation).addNode("step", step).addEdge("__start__", "step").compile();`,
+    `await agent.invoke({ messages: [["user", text]] }, thread); history.push(...(await graph.invoke({ messages: [["user", text]] })).messages)`,
+  ),
+  "@langchain/anthropic": program(
+    `import { ChatAnthropic } from "@langchain/anthropic";
+    const model = new ChatAnthropic({ model: "m", apiKey: "none", clientOptions: options }), history = [];`,
+    `history.push(await model.invoke([["system", "first"], ["user", text]]))`,
   ),
 };
 

@@ -19,7 +19,7 @@ const NODES = ["a", "b", "c"];
 const SETS = ["partitions.count=8", "snapshots.turnsMax=100", "storage.sizeBytesMax=536870912"];
 const KEYS = Array.from({ length: 12 }, (_, actor) => `k${actor}`);
 /** Callers without a pause would take the CPU from the node that starts. */
-const PACE_MS = 100;
+const PACE_MS = 400;
 
 test("nodes of two versions take partitions over from each other, and callers notice nothing", async () => {
   const previous = launcherOf(PREVIOUS);
