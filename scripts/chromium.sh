@@ -6,10 +6,11 @@ cd "$(dirname "$0")/.."
 # shellcheck source=/dev/null
 . scripts/debian-packages.sh
 
+{ command -v "${CAXTON_CHROMIUM:-chromium}" || command -v google-chrome; } && exit
 cache=$(sh scripts/tools-folder.sh)/chromium
 
 find_one() {
-  command -v "${CAXTON_CHROMIUM:-chromium}" || command -v google-chrome || command -v "$cache/chromium"
+  command -v "$cache/chromium"
 }
 
 find_one && exit

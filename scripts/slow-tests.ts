@@ -8,8 +8,6 @@ export const SLOW_TESTS: Readonly<Record<string, readonly string[]>> = {
     "test/agents/variables/conversion-matrix.test.ts",
     "test/agents/variables/migration-matrix.test.ts",
   ],
-  releases: ["test/releases/second-week.test.ts"],
-  web: ["test/web/templates.test.ts"],
   integration: [
     "test/integration/nats/account-limits.test.ts",
     "test/integration/nats/gateway-events.test.ts",

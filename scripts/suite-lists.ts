@@ -114,7 +114,7 @@ const STATIC: readonly Suite[] = [
 ];
 
 /** Nearly all of it is one file, so a second core would idle. */
-const SIM: Suite = { name: "sim", budgetS: 145, cores: 1, tests: usual("sim") };
+const SIM: Suite = { name: "sim", budgetS: 250, cores: 1, tests: usual("sim") };
 /** Counts as one core although it uses two. Otherwise a core would idle until `agents` ends. */
 const UNIT: Suite = { name: "unit", budgetS: 300, cores: 1, tests: usual("unit"), inMemory: true };
 

@@ -7,8 +7,8 @@ tools=$(sh tools.sh checks ruff==0.17.9 mypy==2.5.0 types-grpcio==1.86.1.2026122
 driver=../../test/clients/drivers/python
 "$tools/ruff" format --check --no-cache --config pyproject.toml . $driver
 "$tools/ruff" check --no-cache --config pyproject.toml . $driver
-"$tools/mypy" --cache-dir "$tools/../cache" src generate.py
-MYPYPATH=src "$tools/mypy" --cache-dir "$tools/../cache" ../../examples/research/figures.py
+"$tools/mypy" --cache-dir ../../.cache/mypy-client src generate.py
+MYPYPATH=src "$tools/mypy" --cache-dir ../../.cache/mypy-client ../../examples/research/figures.py
 
 fresh=$(mktemp -d)
 trap 'rm -rf "$fresh"' EXIT

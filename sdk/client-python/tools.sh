@@ -7,11 +7,13 @@ shift
 # Clones may want different versions.
 key=$(echo "$(python3 --version) $*" | cksum | cut -d ' ' -f 1)
 environment=$(sh "$(dirname "$0")/../../scripts/tools-folder.sh")/python-$name-$key
-if command -v flock >/dev/null 2>&1; then
+# The environment links to the interpreter that has made it.
+is_installed() { [ -f "$environment/installed" ] && [ -x "$environment/bin/python" ]; }
+if ! is_installed && command -v flock >/dev/null 2>&1; then
   exec 9>"$environment.lock"
   flock 9
 fi
-if [ ! -f "$environment/installed" ]; then
+if ! is_installed; then
   python3 -c 'import sys; sys.version_info >= (3, 15) or sys.exit("python3 must be version 3.15 or newer.")'
   python3 -m venv --clear "$environment"
   "$environment/bin/pip" install --quiet --disable-pip-version-check --only-binary :all: "$@" >&2

@@ -13,7 +13,7 @@ import { actorsOf, addToAll, clientOf, spreadOver } from "./clients.ts";
 const IDS = ["a", "b", "c"];
 /** Messages of a NATS publisher that are not acknowledged yet, for each actor. */
 const IN_FLIGHT = 10;
-/** Sends on a client's stream for each actor: in one round, and at most without an acknowledgement. */
+/** Sends on a client's stream for each actor: in one round, and without an acknowledgement before a round waits. */
 const [BURST, WINDOW] = [4, 200];
 /** The pause between the rounds of a load leaves CPU time to the move. */
 const PAUSE_MS = 20;

@@ -99,7 +99,7 @@ export const WITH_CACHES: Readonly<Record<string, string>> = {
   ),
 };
 
-/** Like `WITH_CACHES`. `WITH_DATA` has further programs with the first two, and the third combines LangChain with Anthropic's package. */
+/** Like `WITH_CACHES`, but slow to build, so only the nightly run uses them. */
 export const LARGE_WITH_CACHES: Readonly<Record<string, string>> = {
   "@openai/agents": program(
     `${AGENTS} const session = new MemorySession(); let history = [], current = agent;`,

@@ -18,8 +18,8 @@ const NODES = ["a", "b", "c"];
 /** The default log is too small for large contents. */
 const SETS = ["partitions.count=8", "snapshots.turnsMax=100", "storage.sizeBytesMax=536870912"];
 const KEYS = Array.from({ length: 12 }, (_, actor) => `k${actor}`);
-/** Callers without a pause would take the CPU from the node that starts. */
-const PACE_MS = 400;
+/** Callers without a pause would take the CPU from the node that starts. Each has another one, so that they don't call in bursts. */
+const [PACE_MS, PACE_STEP_MS] = [100, 30];
 
 test("nodes of two versions take partitions over from each other, and callers notice nothing", async () => {
   const previous = launcherOf(PREVIOUS);
@@ -43,12 +43,12 @@ test("nodes of two versions take partitions over from each other, and callers no
   const replace = async (id: string, signal: NodeJS.Signals, launcher: string): Promise<void> => {
     const others = NODES.filter((other) => other !== id);
     let isOver = false;
-    const callers = [...counts].map(async ([address, before]) => {
+    const callers = [...counts].map(async ([address, before], i) => {
       for (let count = before + 1; !isOver; count++) {
         const memory = await askKeeper(wireOf(others[count % 2]!), address, "add");
         expect(memory.count).toBe(count);
         counts.set(address, count);
-        await delay(PACE_MS);
+        await delay(PACE_MS + i * PACE_STEP_MS);
       }
     });
     const restart = async (): Promise<void> => {

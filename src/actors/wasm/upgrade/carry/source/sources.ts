@@ -53,7 +53,7 @@ const WRAPPER_DEPTH = 5;
 const FIELDS_MAX = 50;
 
 const known = new WeakMap<Uint8Array, Sources>();
-/** The functions of each runtime. Programs with that runtime share these objects, so none may key a fact of one program. */
+/** The functions of each runtime. Programs with that runtime share these objects, so a cache of facts about one program must not use them alone as keys. */
 const runtimeSources = new WeakMap<ProgramOutline, readonly Source[]>();
 
 /** Returns the index of a program's text. It is built once per program and thread. */
