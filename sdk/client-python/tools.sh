@@ -7,7 +7,7 @@ shift
 # Clones may want different versions.
 key=$(echo "$(python3 --version) $*" | cksum | cut -d ' ' -f 1)
 environment=$(sh "$(dirname "$0")/../../scripts/tools-folder.sh")/python-$name-$key
-# The environment links to the interpreter that has made it.
+# bin/python links to the interpreter that made the environment, which may have been removed since.
 is_installed() { [ -f "$environment/installed" ] && [ -x "$environment/bin/python" ]; }
 if ! is_installed && command -v flock >/dev/null 2>&1; then
   exec 9>"$environment.lock"

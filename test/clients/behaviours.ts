@@ -427,7 +427,7 @@ export const BEHAVIOURS = {
 
 /**
  * Each begins while its client calls node a. It resolves with a function that goes on after the kill of that node.
- * They begin in this order. The last two call without a pause, which slows all that begin later, so add new ones before them.
+ * They begin in this order. The last two call without a pause, which slows all that begin later, so add new cases before them.
  */
 export const ACROSS_A_KILL: Record<string, (scene: Scene) => Promise<() => Promise<void>>> = {
   ...TASKS_ACROSS_A_KILL,

@@ -13,8 +13,10 @@ import { actorsOf, addToAll, clientOf, spreadOver } from "./clients.ts";
 const IDS = ["a", "b", "c"];
 /** Messages of a NATS publisher that are not acknowledged yet, for each actor. */
 const IN_FLIGHT = 10;
-/** Sends on a client's stream for each actor: in one round, and without an acknowledgement before a round waits. */
-const [BURST, WINDOW] = [4, 200];
+/** Sends on a client's stream to each actor in one round. */
+const BURST = 4;
+/** Unacknowledged sends to each actor at which a round waits. */
+const WINDOW = 200;
 /** The pause between the rounds of a load leaves CPU time to the move. */
 const PAUSE_MS = 20;
 /** A trace searches all logs, which may take longer than its default limit on a busy machine. */
