@@ -9,11 +9,11 @@ cd "$(dirname "$0")/.."
 { command -v "${CAXTON_CHROMIUM:-chromium}" || command -v google-chrome; } && exit
 cache=$(sh scripts/tools-folder.sh)/chromium
 
-find_one() {
+find_cached() {
   command -v "$cache/chromium"
 }
 
-find_one && exit
+find_cached && exit
 if ! command -v apt-get >/dev/null 2>&1; then
   echo "chromium: there is none, and no apt-get to fetch one. Install Chromium or Chrome, and name it in CAXTON_CHROMIUM." >&2
   exit 1
@@ -21,7 +21,7 @@ fi
 if command -v flock >/dev/null 2>&1; then
   exec 9>"$cache.lock"
   flock 9
-  find_one && exit
+  find_cached && exit
 fi
 work=$(mktemp -d "$cache-fetch.XXXXXX")
 trap 'rm -rf "$work"' EXIT
@@ -56,4 +56,4 @@ chmod +x "$work/root/chromium"
 "$work/root/chromium" --version >&2
 rm -rf "$cache"
 mv "$work/root" "$cache"
-find_one
+find_cached

@@ -14,7 +14,7 @@ export class WrittenText {
     this.#text = text;
   }
 
-  /** Called for each node before the first `slice`. The wrappers of src/compile/languages/awaits.ts have no marks, so it notes their positions. */
+  /** Called for each node of the bundle before the first `slice`. The runtime has no wrappers. The wrappers of src/compile/languages/awaits.ts have no marks, so it notes their positions. */
   add(node: AnyNode): void {
     if (node.type !== "CallExpression" || node.callee.type !== "Identifier") return;
     const { start, end } = node;
