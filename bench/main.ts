@@ -20,6 +20,7 @@ import { growth } from "./scenarios/growth.ts";
 import { handover } from "./scenarios/handover.ts";
 import { history } from "./scenarios/history.ts";
 import { historyCost } from "./scenarios/history-cost.ts";
+import { interpreter } from "./scenarios/interpreter.ts";
 import { invoke } from "./scenarios/invoke.ts";
 import { largeContents } from "./scenarios/large-contents.ts";
 import { limits } from "./scenarios/limits.ts";
@@ -146,6 +147,7 @@ const SCENARIOS = [
   scenario("real-agents", "chats with the SDKs of models", flags.realAgents, realAgents),
   scenario("clients", "overlapping sends through each client library", flags.clients, clients),
   scenario("retrieval", "nearest neighbours in the host and in the agent", {}, retrieval),
+  scenario("interpreter", "JavaScript in an actor and in the bare interpreter", {}, interpreter),
   scenario("fan-out", "many asks of one handler at once", flags.fanOut, fanOut),
   scenario("sizing", "what a message and an actor cost", flags.sizing, sizing),
   scenario("activate", "loading actors back into memory", flags.counter(10_000, 1000), (options) =>

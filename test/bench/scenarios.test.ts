@@ -156,6 +156,11 @@ test("a search of vectors is measured beside a loop", async () => {
   ]);
 });
 
+test("JavaScript in an actor is measured beside the bare interpreter", async () => {
+  const report = await bench("interpreter", "--seconds", "0.2");
+  expectFigures(report, ["calls_actor_ms", "json_bare_ms", "promises_actor_ms"]);
+});
+
 test("asks at once are measured beside asks in groups", async () => {
   const report = await bench("fan-out", "--asks", "200", "--rounds", "1", "--before", "");
   expectFigures(report, ["grouped_cpu_ms", "at_once_cpu_ms"]);

@@ -25,7 +25,13 @@ export function start(
   imports: WebAssembly.Imports = {},
   limits: RewriteLimits = LIMITS,
 ): Running {
-  const module = rewriteModule(bytes, limits);
+  return startRewritten(rewriteModule(bytes, limits), imports);
+}
+
+export function startRewritten(
+  module: RewrittenModule,
+  imports: WebAssembly.Imports = {},
+): Running {
   const { exports } = new WebAssembly.Instance(new WebAssembly.Module(module.bytes), imports);
   return {
     module,

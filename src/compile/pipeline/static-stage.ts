@@ -15,6 +15,7 @@ import {
   type RewrittenModule,
   tryRewriteModule,
   unwrapComponent,
+  withoutTracing,
 } from "../../actors/wasm/index.ts";
 import type { GuestKind } from "../../actors/agent/index.ts";
 
@@ -88,10 +89,9 @@ function rewriteInterpreter(
   const plainSha256 = hash("sha256", bytes);
   const known = interpreters.get(interpreterKey(plainSha256, limits));
   if (known !== undefined) return { findings: [], module: known, guestKind };
-  const { findings, module } = tryRewriteModule(bytes, limits, {
-    exports,
-    marksWrites: guestKind === "quickjs",
-  });
+  const isQuickJs = guestKind === "quickjs";
+  const code = isQuickJs ? withoutTracing(bytes) : bytes;
+  const { findings, module } = tryRewriteModule(code, limits, { exports, marksWrites: isQuickJs });
   if (module !== undefined) keepInterpreter(plainSha256, limits, module);
   return { findings, module, guestKind };
 }

@@ -21,7 +21,7 @@ import {
   type ModuleModel,
 } from "./module-model.ts";
 import type { RewriteLimits } from "./structure.ts";
-import { clearMark, copyWithMarks } from "./write-marks.ts";
+import { copyWithMarks } from "./write-marks.ts";
 
 /** All parts that the rewriter appends to a module, and their indices in the rewritten module. */
 export interface Additions {
@@ -60,10 +60,9 @@ export function planAdditions(
     // A module without a memory never calls `growMemory`, so the index of `meter` serves as a placeholder.
     growMemory: model.memories.length > 0 ? append(growMemory(fuelGlobal)) : meter,
     callDepthMax: limits.callDepthMax,
-    marks: marksWrites ? { clear: append(clearMark()), copy: append(copyWithMarks()) } : undefined,
+    copyWithMarks: marksWrites ? append(copyWithMarks()) : undefined,
   };
-  if (indices.marks !== undefined)
-    exports.push({ name: HOST_EXPORT.marks, kind: "memory", index: 0 });
+  if (marksWrites) exports.push({ name: HOST_EXPORT.marks, kind: "memory", index: 0 });
   const initialize = findFunction(model, "_initialize", INITIALIZE_TYPE);
   const initializers = [model.start, initialize].filter((index) => index !== undefined);
   publish(HOST_EXPORT.begin, begin(fuelGlobal, depthGlobal));

@@ -33,9 +33,12 @@ export const BOUNDS = {
   codeBytesMax: 64 * 1024 * 1024,
 } as const;
 
+/** Units of call depth that an interpreter's frames may have between two calls that count. See counted-calls.ts. */
+export const UNCOUNTED_DEPTH_MAX = 24;
+
 /**
  * Stack size of threads that run agents (`resourceLimits.stackSizeMb`). In all measurements, one unit of call depth
- * used at most 430 bytes of stack, both before and after V8 had optimised the code. So a call depth of 10,000 fits
- * easily.
+ * used at most 430 bytes of stack, both before and after V8 had optimised the code. So a call depth of 10,000 fits,
+ * even with UNCOUNTED_DEPTH_MAX for each unit. The system allocates only the pages that are used.
  */
-export const GUEST_STACK_MEGABYTES = 8;
+export const GUEST_STACK_MEGABYTES = 128;

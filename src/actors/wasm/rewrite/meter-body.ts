@@ -12,6 +12,9 @@ import { markedStore, STORE_LOCALS } from "./write-marks.ts";
  */
 const SEGMENT_COST_MAX = 32;
 
+/** Makes a recursion use fuel even if its functions are too short to charge for their paths. */
+const COUNTED_CALL_COST = 8;
+
 /**
  * A call adds 1 to the call depth, and 1 more for every SLOTS_PER_DEPTH parameters, locals and operands of the called function.
  * The call depth thus grows with the size of the stack frames, so its limit keeps deep recursion from overflowing the thread's stack.
@@ -26,8 +29,8 @@ export interface Appended {
   readonly meterElements: number;
   readonly growMemory: number;
   readonly callDepthMax: number;
-  /** Indices of the functions from `clearMark` and `copyWithMarks` in write-marks.ts. Undefined if the module keeps no write marks. */
-  readonly marks?: { readonly clear: number; readonly copy: number } | undefined;
+  /** Undefined if the module keeps no write marks. */
+  readonly copyWithMarks: number | undefined;
 }
 
 /**
@@ -36,6 +39,8 @@ export interface Appended {
  * A function that calls nothing can't recurse, so only its fuel is counted. The body of any other function is wrapped
  * in a block, and the call depth is reduced after this block. Branches to the end of the function then lead to the end
  * of this block, and each `return` becomes such a branch. So they do not skip the code after the block.
+ *
+ * The functions of an interpreter count nothing at their beginning, but only around `countedCalls`.
  */
 export function writeMeteredBody(
   writer: ByteWriter,
@@ -44,6 +49,7 @@ export function writeMeteredBody(
   scan: BodyScan,
   blockType: number,
   appended: Appended,
+  countedCalls?: ReadonlySet<Edit>,
 ): void {
   if (scan.edits.some(({ kind }) => kind === "store-value")) {
     const locals = new ByteReader(bytes, body.start, scan.codeStart);
@@ -51,9 +57,10 @@ export function writeMeteredBody(
     writer.copy(bytes, locals.offset, scan.codeStart);
     writer.copy(Uint8Array.from(STORE_LOCALS));
   } else writer.copy(bytes, body.start, scan.codeStart);
-  writeCharge(writer, segmentCost(scan, 0), appended);
-  const depth = 1 + Math.floor(scan.slots / SLOTS_PER_DEPTH);
-  if (scan.calls) {
+  if (countedCalls === undefined) writeCharge(writer, segmentCost(scan, 0), appended);
+  const depth = depthOf(scan);
+  const isWrapped = scan.calls && countedCalls === undefined;
+  if (isWrapped) {
     writeEnter(writer, depth, appended);
     writer.byte(OP.block);
     writer.s32(blockType);
@@ -61,14 +68,25 @@ export function writeMeteredBody(
   let position = scan.codeStart;
   for (const edit of scan.edits) {
     writer.copy(bytes, position, edit.at);
+    const isCounted = countedCalls?.has(edit) === true;
+    if (isCounted) {
+      writeCharge(writer, COUNTED_CALL_COST, appended);
+      writeEnter(writer, depth, appended);
+    }
     writeEdit(writer, edit, bytes, scan, appended);
+    if (isCounted) writeDepthChange(writer, OP.i32Sub, depth, appended);
     position = edit.end;
   }
   writer.copy(bytes, position, body.end);
-  if (scan.calls) {
+  if (isWrapped) {
     writeDepthChange(writer, OP.i32Sub, depth, appended);
     writer.byte(OP.end);
   }
+}
+
+/** Returns the units of call depth of a function's frame. */
+export function depthOf({ slots }: BodyScan): number {
+  return 1 + Math.floor(slots / SLOTS_PER_DEPTH);
 }
 
 /** Returns the type of a block with these results. For several results `typeIndexOf` finds or appends a type. */
@@ -103,6 +121,9 @@ function writeEdit(
     case "return":
       writer.instruction(OP.br, edit.label);
       return;
+    case "call":
+      writer.copy(bytes, edit.at, edit.end);
+      return;
     case "meter-bytes":
       writer.instruction(OP.call, appended.meterBytes);
       return;
@@ -111,13 +132,11 @@ function writeEdit(
       return;
     case "store-value": {
       const store = bytes.subarray(edit.at, edit.end);
-      writer.copy(
-        Uint8Array.from(markedStore(store, edit.offset, scan.locals, appended.marks!.clear)),
-      );
+      writer.copy(Uint8Array.from(markedStore(store, edit.offset, scan.locals)));
       return;
     }
     case "copy-memory":
-      writer.instruction(OP.call, appended.marks!.copy);
+      writer.instruction(OP.call, appended.copyWithMarks!);
       return;
     case "grow-memory":
       writer.instruction(OP.call, appended.growMemory);

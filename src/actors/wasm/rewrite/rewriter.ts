@@ -12,6 +12,7 @@ import { planAdditions, type Additions } from "./additions.ts";
 import { BOUNDS } from "./bounds.ts";
 import { FormatError } from "./byte-reader.ts";
 import { ByteWriter } from "./byte-writer.ts";
+import { countedCalls } from "./counted-calls.ts";
 import { encodeModule } from "./encode-module.ts";
 import { FEATURES, FeatureRefused } from "./features.ts";
 import { Findings } from "./findings.ts";
@@ -20,7 +21,7 @@ import { blockTypeOf, writeMeteredBody } from "./meter-body.ts";
 import { describeModule, type ModuleInfo } from "./module-info.ts";
 import type { ModuleModel } from "./module-model.ts";
 import { parseModule } from "./parse-module.ts";
-import { BodyScanner, type BodyScan } from "./scan-body.ts";
+import { BodyScanner, type BodyScan, type InterpreterOptions } from "./scan-body.ts";
 import { checkStructure, type RewriteLimits } from "./structure.ts";
 
 export interface RewrittenModule {
@@ -40,14 +41,6 @@ export function rewriteModule(bytes: Uint8Array, limits: RewriteLimits): Rewritt
   const { module, findings } = tryRewriteModule(bytes, limits);
   if (module === undefined) throw new CaxtonError("INVALID_MODULE", undefined, { findings });
   return module;
-}
-
-/** How one of the node's own interpreters is rewritten. */
-export interface InterpreterOptions {
-  /** Names of the exports to keep. The others are dropped, because each export costs memory in every instance. */
-  readonly exports: readonly string[];
-  /** True to add code that tracks which values were assigned after the top level. See write-marks.ts. */
-  readonly marksWrites: boolean;
 }
 
 /** Rewrites a module. Returns faults of the module as findings and does not throw them. */
@@ -93,7 +86,7 @@ function rewrite(
 ): RewrittenModule | undefined {
   const replayOnly = new Set<string>();
   const additions = planAdditions(model, limits, interpreter?.marksWrites === true);
-  const code = rewriteCode(model, additions, replayOnly, findings);
+  const code = rewriteCode(model, additions, replayOnly, findings, interpreter);
   if (!findings.empty) return undefined;
   const exports = model.exports.filter(({ name }) => interpreter?.exports.includes(name) ?? true);
   return {
@@ -113,20 +106,26 @@ function rewriteCode(
   additions: Additions,
   replayOnly: Set<string>,
   findings: Findings,
+  interpreter: InterpreterOptions | undefined,
 ): RewrittenCode {
-  const scanner = new BodyScanner(model, replayOnly, additions.indices.marks !== undefined);
+  const scanner = new BodyScanner(model, replayOnly, interpreter);
+  const scanAt = (position: number): BodyScan | undefined =>
+    scanBody(scanner, model, position, findings);
+  // An upload is scanned one function at a time, because the edits of all its functions could fill the memory.
+  const scans = interpreter && model.bodies.map((_, position) => scanAt(position)!);
+  const counted = scans && countedCalls(scans, model.functionsImported);
   const bodies = new ByteWriter(model.bytes.length + 1024);
   const body = new ByteWriter(4096);
   let loops = 0;
   for (const [position, span] of model.bodies.entries()) {
     const index = model.functionsImported + position;
     const typeIndex = model.functions[index]!;
-    const scan = scanBody(scanner, model, position, findings);
+    const scan = scans?.[position] ?? scanAt(position);
     if (scan === undefined || bodies.length > BOUNDS.codeBytesMax) continue;
     loops += scan.costs.length - 1;
     const blockType = blockTypeOf(model.types[typeIndex]!.results, additions.typeIndexOf);
     body.clear();
-    writeMeteredBody(body, model.bytes, span, scan, blockType, additions.indices);
+    writeMeteredBody(body, model.bytes, span, scan, blockType, additions.indices, counted);
     if (body.length > BOUNDS.functionBytesMax) {
       findings.add(
         `function ${index}`,

@@ -38,11 +38,19 @@ const CALL_COST = 3;
 /** Once the cost since the last fuel charge reaches this value, a charge is inserted at the next instruction where paths branch or join. */
 const PATH_COST_MAX = 128;
 
+/**
+ * The functions of an interpreter charge nothing at their beginning, so each call costs more. With these values, programs use
+ * about as much fuel in a second as compiled agents do.
+ */
+const INTERPRETER = { calleeCost: 24, pathCostMax: 160 };
+
 /** A replacement for the bytes [at, end) of the body. */
 export type Edit =
   | { readonly kind: "charge"; readonly at: number; readonly end: number; readonly cost: number }
   | { readonly kind: "loop"; readonly at: number; readonly end: number; readonly segment: number }
   | { readonly kind: "return"; readonly at: number; readonly end: number; readonly label: number }
+  /** Only in an interpreter. An indirect call has no `callee`. */
+  | { readonly kind: "call"; readonly at: number; readonly end: number; readonly callee?: number }
   | { readonly kind: "meter-bytes"; readonly at: number; readonly end: number }
   | { readonly kind: "meter-elements"; readonly at: number; readonly end: number }
   | {
@@ -75,11 +83,20 @@ export interface BodyScan {
   readonly blocks: number;
 }
 
+/** How one of the node's own interpreters is rewritten. */
+export interface InterpreterOptions {
+  /** Names of the exports to keep. The others are dropped, because each export costs memory in every instance. */
+  readonly exports: readonly string[];
+  /** True to add code that tracks which values were assigned after the top level. See write-marks.ts. */
+  readonly marksWrites: boolean;
+}
+
 export class BodyScanner {
   readonly #model: ModuleModel;
   /** Names of the module's instructions that change state which a snapshot does not store, such as tables. Only a replay can restore that state. */
   readonly replayOnly: Set<string>;
   readonly #vectorsInTypes: boolean;
+  readonly #isInterpreter: boolean;
   readonly #marksWrites: boolean;
   #reader: ByteReader;
   readonly #stack = new OperandStack();
@@ -97,8 +114,9 @@ export class BodyScanner {
   #vectors = false;
   #blocks = 0;
 
-  constructor(model: ModuleModel, replayOnly: Set<string>, marksWrites: boolean) {
-    this.#marksWrites = marksWrites;
+  constructor(model: ModuleModel, replayOnly: Set<string>, interpreter?: InterpreterOptions) {
+    this.#isInterpreter = interpreter !== undefined;
+    this.#marksWrites = interpreter?.marksWrites === true;
     this.#model = model;
     this.replayOnly = replayOnly;
     this.#vectorsInTypes =
@@ -185,7 +203,7 @@ export class BodyScanner {
 
   /** Inserts a fuel charge if the cost since the last charge has reached PATH_COST_MAX. Called at each instruction where paths branch or join. */
   #settlePath(at: number): void {
-    if (this.#path.value < PATH_COST_MAX) return;
+    if (this.#path.value < (this.#isInterpreter ? INTERPRETER.pathCostMax : PATH_COST_MAX)) return;
     this.#edits.push({ kind: "charge", at, end: at, cost: this.#path.value });
     this.#path.settle();
   }
@@ -202,6 +220,8 @@ export class BodyScanner {
       case OP.loop:
       case OP.if:
         this.#settlePath(at);
+        // The cost before the main loop would otherwise be charged in each round.
+        if (opcode === OP.loop && this.#isInterpreter) this.#path.settle();
         this.#open(opcode);
         return;
       case OP.else:
@@ -212,14 +232,18 @@ export class BodyScanner {
       case OP.end:
         this.#end(at);
         return;
-      case OP.call:
-        this.#call(this.#model.functions[this.#reader.u32()]!);
+      case OP.call: {
+        const callee = this.#reader.u32();
+        this.#call(this.#model.functions[callee]!, at, callee);
         return;
-      case OP.callIndirect:
-        this.#stack.change(-1);
-        this.#call(this.#reader.u32());
+      }
+      case OP.callIndirect: {
+        const typeIndex = this.#reader.u32();
         this.#reader.skipNumber();
+        this.#stack.change(-1);
+        this.#call(typeIndex, at);
         return;
+      }
       case OP.prefixBulk:
         this.#bulk(at);
         return;
@@ -321,11 +345,14 @@ export class BodyScanner {
     if (!this.#stack.close()) throw unbalanced(at);
   }
 
-  #call(typeIndex: number): void {
+  #call(typeIndex: number, at: number, callee?: number): void {
     const type = this.#model.types[typeIndex]!;
     this.#calls = true;
     this.#charge(CALL_COST);
     this.#stack.change(type.results.length - type.params.length);
+    if (!this.#isInterpreter) return;
+    this.#charge(INTERPRETER.calleeCost);
+    this.#edits.push({ kind: "call", at, end: this.#reader.offset, callee });
   }
 
   #bulk(at: number): void {

@@ -60,7 +60,7 @@ const when = (condition: Code, ...body: Code[]): Code => [
 const slotAt = (address: Code): Code =>
   right(sub(address, [...constant(0), OP.i32Load, 2, AT_WINDOW]), constant(SLOT_SHIFT));
 const bitOf = (slot: Code): Code => and(slot, constant(7));
-/** Returns code that loads or stores, depending on `opcode`, the two bytes that contain the marks of a slot and of the next seven slots. */
+/** Returns code that loads or stores, depending on `opcode`, the byte with the mark of a slot. Two bytes also have the marks of the next seven slots. */
 const marksAt = (opcode: number, slot: Code, value: Code = []): Code => [
   ...right(slot, constant(3)),
   ...value,
@@ -74,21 +74,6 @@ const flip = (slot: Code, bits: Code, local: number): Code => [
   ...set(local, bits),
   ...when(get(local), marksAt(OP.i32Store16, slot, xor(marksAt(OP.i32Load16U, slot), get(local)))),
 ];
-
-/** Returns a function that clears the mark of the slot to which a store has written. Its parameter is the address of the store. */
-export function clearMark(): AppendedFunction {
-  const slot = get(0);
-  const mark = and(marksAt(OP.i32Load16U, slot), left(constant(1), bitOf(slot)));
-  const body = [
-    1,
-    1,
-    I32,
-    ...set(0, slotAt(get(0))),
-    ...when(isBelow(slot, constant(SLOTS)), flip(slot, mark, 1)),
-    OP.end,
-  ];
-  return { type: { params: ["i32"], results: [] }, body: Uint8Array.from(body) };
-}
 
 /** Returns a function that replaces the instruction memory.copy. It copies the bytes, and also their marks if both addresses are aligned to 8 bytes. */
 export function copyWithMarks(): AppendedFunction {
@@ -126,23 +111,27 @@ export function copyWithMarks(): AppendedFunction {
   return { type: { params: ["i32", "i32", "i32"], results: [] }, body: Uint8Array.from(body) };
 }
 
-/** Returns code for an i64.store that also calls `clear` if the address is above HEAP_START. `local` is the index of the first of `STORE_LOCALS`. */
-export function markedStore(
-  instruction: Uint8Array,
-  offset: number,
-  local: number,
-  clear: number,
-): Code {
-  const [address, value] = [get(local), get(local + 1)];
+/**
+ * Returns code for an i64.store that also clears the mark of its slot. `local` is the index of the first of `STORE_LOCALS`. The code calls
+ * no function, because V8 would then keep fewer values in registers, even where the call never happens.
+ */
+export function markedStore(instruction: Uint8Array, offset: number, local: number): Code {
+  const [address, value, slot] = [get(local), get(local + 1), get(local)];
+  const marks = marksAt(OP.i32Load8U, slot);
+  const clear = marksAt(OP.i32Store8, slot, xor(marks, left(constant(1), bitOf(slot))));
   return [
     ...set(local + 1, []),
     ...set(local, []),
     ...address,
     ...value,
     ...instruction,
-    ...when(isBelow(constant(HEAP_START), address), add(address, constant(offset)), [
-      OP.call,
-      ...number(clear, false),
-    ]),
+    ...when(
+      isBelow(constant(HEAP_START), address),
+      set(local, slotAt(offset === 0 ? address : add(address, constant(offset)))),
+      when(
+        isBelow(slot, constant(SLOTS)),
+        when(and(right(marks, bitOf(slot)), constant(1)), clear),
+      ),
+    ),
   ];
 }

@@ -1,0 +1,4 @@
+apiVersion: caxton/v1
+kind: Agent
+metadata:
+  name: programs
