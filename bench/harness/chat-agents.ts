@@ -27,16 +27,30 @@ export function answerTo(questions: number, sentences = 8): string {
   return `Answer ${questions}.${" Take a warm coat, boots and an umbrella.".repeat(sentences)}`;
 }
 
+interface ChatMessage {
+  readonly role: string;
+  readonly content: string;
+}
+
+/** For each streamed answer, by its question: the time at which each word was sent, and the length of the text with it. */
+export type SentWords = Map<string, { readonly atMs: number; readonly length: number }[]>;
+
 /** Runs a stand-in for OpenAI's chat completions for the duration of `work`. It answers at once, or word by word if it is asked to stream. */
 export async function withModel<T>(
-  work: (url: string) => Promise<T>,
+  work: (url: string, sentWords: SentWords) => Promise<T>,
   sentences?: number,
 ): Promise<T> {
+  const sentWords: SentWords = new Map();
   const server = createServer((request, response) => {
     void json(request).then((body) => {
-      const { messages, stream } = body as { messages: { role: string }[]; stream?: boolean };
+      const { messages, stream } = body as { messages: ChatMessage[]; stream?: boolean };
       const content = answerTo(messages.filter(({ role }) => role === "user").length, sentences);
-      if (stream === true) return streamWords(response, content);
+      if (stream === true) {
+        const words = sentWords.getOrInsert(messages.at(-1)!.content, []);
+        return streamWords(response, content, (length) =>
+          words.push({ atMs: performance.now(), length }),
+        );
+      }
       const completion = {
         id: "c",
         object: "chat.completion",
@@ -53,7 +67,7 @@ export async function withModel<T>(
   server.keepAliveTimeout = 0;
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   try {
-    return await work(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+    return await work(`http://127.0.0.1:${(server.address() as AddressInfo).port}`, sentWords);
   } finally {
     server.closeAllConnections();
     server.close();
@@ -67,10 +81,16 @@ export function chunkOf(choice: object): string {
 
 export const STREAM_END = `${chunkOf({ delta: {}, finish_reason: "stop" })}data: [DONE]\n\n`;
 
-async function streamWords(response: ServerResponse, text: string): Promise<void> {
+async function streamWords(
+  response: ServerResponse,
+  text: string,
+  sent: (length: number) => void,
+): Promise<void> {
   response.setHeader("content-type", "text/event-stream");
+  let length = 0;
   for (const content of text.split(/(?= )/)) {
     response.write(chunkOf({ delta: { content } }));
+    sent((length += content.length));
     await wait(WORD_MS);
   }
   response.end(STREAM_END);

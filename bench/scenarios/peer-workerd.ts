@@ -6,7 +6,13 @@ import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import { readAgent } from "../../cli/agent-source.ts";
 import { connect } from "../../sdk/client-ts/index.ts";
-import { answerTo, QUESTION, withModel, writeChat } from "../harness/chat-agents.ts";
+import {
+  answerTo,
+  QUESTION,
+  type SentWords,
+  withModel,
+  writeChat,
+} from "../harness/chat-agents.ts";
 import { metricSums } from "../harness/metric-sums.ts";
 import { peerPackages, PEERS } from "../harness/peer-packages.ts";
 import { percentile } from "../harness/percentile.ts";
@@ -41,6 +47,8 @@ export interface WorkerdOptions extends PeerOptions {
 interface Server {
   readonly url: string;
   readonly pid: number;
+  /** Of the model that the server calls. */
+  readonly sentWords: SentWords;
   /** Returns the totals since the server's start. */
   totals(): Promise<Figures>;
 }
@@ -56,7 +64,7 @@ export async function peerWorkerd(options: WorkerdOptions): Promise<Measured> {
     return withWorkerd({ ...files, packages }, (server) => {
       const totals = (): Promise<Figures> =>
         Promise.resolve({ cpu_ms: 1000 * cpuSecondsOf(server.pid) });
-      return compare({ caxton, workerd: { ...server, totals } }, options);
+      return compare({ caxton, workerd: { ...caxton, ...server, totals } }, options);
     });
   });
 }
@@ -66,7 +74,7 @@ export function withCaxtonPrograms<T>(
   directory: string,
   work: (server: Server, folder: string) => Promise<T>,
 ): Promise<T> {
-  return withModel(async (modelUrl) => {
+  return withModel(async (modelUrl, sentWords) => {
     const folder = join(directory, "agent");
     writeChat("routes", folder, modelUrl);
     const settings = ["workers.count=1", "egress.allowedAddresses=127.0.0.1"];
@@ -75,7 +83,10 @@ export function withCaxtonPrograms<T>(
     try {
       await client.deploy(await readAgent(folder, {}));
       const url = `http://${server.restEndpoint}/agents/default/programs/`;
-      return await work({ url, pid: server.pid, totals: () => totalsOf(server) }, folder);
+      return await work(
+        { url, pid: server.pid, sentWords, totals: () => totalsOf(server) },
+        folder,
+      );
     } finally {
       client.close();
       await server.kill();
@@ -113,8 +124,8 @@ async function compare(
     for (const [name, value] of Object.entries(measured)) figures[`${program}_${name}`] = value;
     ratios[`${program}_cpu_to_workerd`] = measured["caxton_cpu_ms"]! / measured["workerd_cpu_ms"]!;
   }
-  for (const [side, { url, pid }] of Object.entries(servers)) {
-    const syncs = await syncsDuring(pid, () => talk(url, "counter", SYNCED_REQUESTS));
+  for (const [side, server] of Object.entries(servers)) {
+    const syncs = await syncsDuring(server.pid, () => talk(server, "counter", SYNCED_REQUESTS));
     figures[`${side}_syncs_per_lone_request`] = syncs / SYNCED_REQUESTS;
   }
   return { figures, ratios, environment: { workerd_version: PEERS.workerd.workerd } };
@@ -127,43 +138,47 @@ export async function measureProgram(
   { warmUps, rounds, say }: Pick<WorkerdOptions, "warmUps" | "rounds" | "say">,
 ): Promise<Figures> {
   const sides = Object.entries(servers);
-  const round = async ({ url }: Server): Promise<number[]> => {
-    const talks = Array.from({ length: ACTORS }, () => talk(url, program, REQUESTS[program]));
+  const round = async (server: Server): Promise<number[]> => {
+    const talks = Array.from({ length: ACTORS }, () => talk(server, program, REQUESTS[program]));
     return (await Promise.all(talks)).flat();
   };
   say(`${program}: warming up`);
   for (let i = 0; i < warmUps; i++) for (const [, server] of sides) await round(server);
   const before = await Promise.all(sides.map(([, server]) => server.totals()));
-  const pausesMs = sides.map((): number[][] => []);
+  const lateMs = sides.map((): number[][] => []);
   for (let i = 1; i <= rounds; i++) {
     say(`${program}: round ${i} of ${rounds}`);
-    for (const [k, [, server]] of sides.entries()) pausesMs[k]!.push(await round(server));
+    for (const [k, [, server]] of sides.entries()) lateMs[k]!.push(await round(server));
   }
   const requests = rounds * ACTORS * REQUESTS[program];
   const figures: Figures = {};
   for (const [k, [side, server]] of sides.entries()) {
     for (const [name, total] of Object.entries(await server.totals()))
       figures[`${side}_${name}`] = (total - before[k]![name]!) / requests;
-    if (program === "stream")
-      figures[`${side}_pause_p99_ms`] = percentile(pausesMs[k]!.flat(), 0.99);
+    if (program !== "stream") continue;
+    for (const [name, share] of Object.entries({ p50: 0.5, p99: 0.99, max: 1 }))
+      figures[`${side}_late_${name}_ms`] = percentile(lateMs[k]!.flat(), share);
   }
   return figures;
 }
 
-/** Sends requests to a new actor, one after the other. Returns the pauses between the chunks of each answer. */
-async function talk(base: string, program: Program, requests: number): Promise<number[]> {
-  const url = `${base}${randomUUID()}/${program}`;
-  const pausesMs: number[] = [];
+/** Sends requests to a new actor, one after the other. Returns the time that each streamed word took from the model to here. */
+async function talk(server: Server, program: Program, requests: number): Promise<number[]> {
+  const actor = randomUUID();
+  const url = `${server.url}${actor}/${program}`;
+  const lateMs: number[] = [];
   for (let count = 1; count <= requests; count++) {
-    const response = await fetch(url, { method: "POST", body: QUESTION });
-    let [text, lastMs] = ["", NaN];
+    const question = `${QUESTION} (${actor} ${count})`;
+    const response = await fetch(url, { method: "POST", body: question });
+    let text = "";
     for await (const chunk of response.body as AsyncIterable<Uint8Array>) {
-      const nowMs = performance.now();
-      if (text !== "") pausesMs.push(nowMs - lastMs);
-      [text, lastMs] = [text + Buffer.from(chunk).toString(), nowMs];
+      text += Buffer.from(chunk).toString();
+      const words = server.sentWords.get(question) ?? [];
+      while (words[0] !== undefined && words[0].length <= text.length)
+        lateMs.push(performance.now() - words.shift()!.atMs);
     }
     if (text !== (program === "counter" ? String(count) : answerTo(count, SENTENCES)))
       throw new Error(`request ${count} to ${url} has got a wrong answer: ${text.slice(0, 200)}`);
   }
-  return pausesMs;
+  return lateMs;
 }

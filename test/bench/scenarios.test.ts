@@ -268,7 +268,7 @@ test("our side of the comparison with Durable Objects", async () => {
       expect(chat[`caxton_${name}`], name).toBeGreaterThan(0);
     const stream = await measureProgram({ caxton }, "stream", options);
     expect(stream["caxton_turns"]).toBeGreaterThan(chat["caxton_turns"]!);
-    expect(stream["caxton_pause_p99_ms"]).toBeGreaterThan(0);
+    expect(stream["caxton_late_p99_ms"]).toBeGreaterThan(0);
   });
   rmSync(data, { recursive: true });
 });
