@@ -29,6 +29,9 @@ for (const c of "abcdefghijklmnopqrstuvwxyz0123456789-") BYTE_CLASS[c.charCodeAt
 for (const c of "ABCDEFGHIJKLMNOPQRSTUVWXYZ_~") BYTE_CLASS[c.charCodeAt(0)] = KEY;
 
 const NAME_PATTERN = /^[a-z0-9-]{1,63}$/;
+/** Matches a key that needs no escapes. */
+const PLAIN_KEY = /^[\w-]*$/;
+
 const utf8 = new TextEncoder();
 const utf8Strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
@@ -44,6 +47,7 @@ function isName(text: string): boolean {
 }
 
 export function escapeKey(key: string): string {
+  if (PLAIN_KEY.test(key)) return key;
   let escaped = "";
   for (const byte of utf8.encode(key)) {
     const plain = byte !== TILDE && ((BYTE_CLASS[byte] ?? 0) & KEY) !== 0;
@@ -128,7 +132,7 @@ function parsed(text: string, keyOf: (given: string) => string): Address {
   if (!isName(agent)) throw bad(text, `the agent name "${shown(agent)}" is not valid`);
   const key = keyOf(rest.length === 0 ? DEFAULT_KEY : rest.join("/"));
   if (key.length === 0) throw bad(text, "the key is empty");
-  const bytes = utf8.encode(key).length;
+  const bytes = Buffer.byteLength(key);
   if (bytes > KEY_BYTES_MAX) {
     throw bad(text, `the key has ${String(bytes)} bytes, the maximum is ${String(KEY_BYTES_MAX)}`);
   }

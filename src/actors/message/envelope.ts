@@ -45,7 +45,6 @@ export const AT_CONTENT_BYTES = 20;
 export const AT_CORRELATION = 24;
 
 const NO_BYTES = new Uint8Array(0);
-const utf8 = new TextEncoder();
 
 interface EnvelopeHead {
   readonly flags: number;
@@ -126,8 +125,7 @@ function encodeExtensions(
 ): Uint8Array {
   const parts: Uint8Array[] = [];
   const add = (tag: number, value: FieldValue): void => {
-    if (value === undefined) return;
-    parts.push(extension(tag, typeof value === "string" ? utf8.encode(value) : value));
+    if (value !== undefined) parts.push(extension(tag, value));
   };
   for (const name of TEXT_FIELDS) add(ENVELOPE_FIELDS[name].tag, fields[name]);
   if (performative === OTHER) add(TAG_PERFORMATIVE, fields.performative);
@@ -140,15 +138,17 @@ function encodeExtensions(
   return Buffer.concat(parts.sort((a, b) => a[0]! - b[0]!));
 }
 
-export function extension(tag: number, value: Uint8Array): Buffer {
-  if (value.length > 0xffff) {
+export function extension(tag: number, value: string | Uint8Array): Buffer {
+  const length = Buffer.byteLength(value);
+  if (length > 0xffff) {
     throw new CaxtonError("MESSAGE_TOO_LARGE", "An envelope field is longer than 65,535 bytes.");
   }
-  const bytes = Buffer.allocUnsafe(4 + value.length);
+  const bytes = Buffer.allocUnsafe(4 + length);
   bytes.writeUInt8(tag, 0);
   bytes.writeUInt8(0, 1);
-  bytes.writeUInt16LE(value.length, 2);
-  bytes.set(value, 4);
+  bytes.writeUInt16LE(length, 2);
+  if (typeof value === "string") writeText(bytes, 4, value, length);
+  else bytes.set(value, 4);
   return bytes;
 }
 

@@ -57,9 +57,10 @@ export function revealsToken(
   operatorToken: string | undefined,
   hasLogin: (form: string) => boolean = () => false,
 ): boolean {
-  const [, credentials = ""] = /\bbasic +([\w+/=-]+)/i.exec(text) ?? [];
-  const forms = new Set([text, unescape(text), Buffer.from(credentials, "base64").toString()]);
-  return [...forms].some(
+  const forms = text.includes("%") ? [text, unescape(text)] : [text];
+  const credentials = /\bbasic +([\w+/=-]+)/i.exec(text)?.[1];
+  if (credentials !== undefined) forms.push(Buffer.from(credentials, "base64").toString());
+  return forms.some(
     (form) =>
       TOKEN_LIKE.test(form) ||
       hasLogin(form) ||

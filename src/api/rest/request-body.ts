@@ -115,6 +115,8 @@ export function receive(
     request.on("end", () => {
       clearTimeout(stalled);
       body.end();
+      // Every request closes after its end, and making the error would cost more than reading a small body.
+      request.off("close", cut);
       resolve(Buffer.concat(chunks));
     });
     request.on("error", cut);

@@ -2,8 +2,8 @@
  * The id of a stream: `stream.POSITION.SECRET`. Its parts are in the log after the position, so any node finds them without a lookup.
  * The id of an event is the id of its stream, a dot, and the number of bytes of the body up to the event's end.
  */
-import { randomBytes } from "node:crypto";
 import { STREAM_PREFIX } from "../../actors/message/index.ts";
+import { randomText } from "../../base/random-text.ts";
 
 const SECRET_BYTES = 12;
 const ID = /^(stream\.([\w-]{1,40})\.[\w-]{16})(?:\.(\d{1,15}))?$/;
@@ -16,7 +16,7 @@ export interface ResponseOffset {
 }
 
 export function newStream(position: string): ResponseOffset {
-  const secret = randomBytes(SECRET_BYTES).toString("base64url");
+  const secret = randomText(SECRET_BYTES, "base64url");
   return { stream: `${STREAM_PREFIX}${position}.${secret}`, position, bytes: 0 };
 }
 

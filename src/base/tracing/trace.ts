@@ -1,10 +1,8 @@
 /** Creates and parses W3C trace contexts. A request continues the trace of its caller, or starts a new trace. */
-import { randomFillSync } from "node:crypto";
+import { randomText } from "../random-text.ts";
 
 const TRACE_ID_BYTES = 16;
 const SPAN_ID_BYTES = 8;
-const POOL = Buffer.alloc(TRACE_ID_BYTES * 256);
-let poolAt = POOL.length;
 
 export interface TraceContext {
   /** Id of the trace, 32 hex digits. */
@@ -36,22 +34,11 @@ export interface SpanSink {
 }
 
 export function newTraceId(): string {
-  return randomHex(TRACE_ID_BYTES);
+  return randomText(TRACE_ID_BYTES, "hex");
 }
 
 export function newSpanId(): string {
-  return randomHex(SPAN_ID_BYTES);
-}
-
-/**
- * Returns random bytes as hex digits. Takes them from a pool that is filled in bulk, because every request needs some.
- */
-function randomHex(bytes: number): string {
-  if (poolAt + bytes > POOL.length) {
-    randomFillSync(POOL);
-    poolAt = 0;
-  }
-  return POOL.toString("hex", poolAt, (poolAt += bytes));
+  return randomText(SPAN_ID_BYTES, "hex");
 }
 
 const TRACEPARENT = /^(?!ff)[0-9a-f]{2}-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})(-.*)?$/;
