@@ -7,6 +7,5 @@ export const UNBUNDLED: Readonly<Record<string, readonly string[]>> = {
   "pino-pretty": ["index.js", "lib/**"],
   "@grpc/reflection": ["build/**/*.{js,proto}"],
   "@jspm/core": ["nodelibs/browser/**", "nodelibs/node/events.js"],
-  "web-streams-polyfill": ["dist/ponyfill.mjs"],
   "quickjs-wasi": ["dist/*.js", "quickjs.wasm"],
 };

@@ -17,6 +17,11 @@ import {
 
 const NativePromise = Promise;
 
+export type Then = (this: unknown, done?: unknown, failed?: unknown) => unknown;
+
+/** The engine's method, which restores no owner. owners.ts replaces it after this file has loaded. */
+export const nativeThen = Reflect.get(Promise.prototype, "then") as Then;
+
 /** Whether the value is a promise of the engine, and not of a subclass. */
 export function isNative(value: unknown): value is Promise<unknown> {
   return value instanceof NativePromise && value.constructor === NativePromise;

@@ -4,7 +4,7 @@
  *
  * `await` of the engine does not call `then`, so the node wraps its operands (src/compile/languages/awaits.ts).
  */
-import { isNative, rejectFor, runFor } from "./cancellation.ts";
+import { isNative, nativeThen, rejectFor, runFor, type Then } from "./cancellation.ts";
 import { chain } from "./handlers.ts";
 
 export { chain };
@@ -24,10 +24,8 @@ export {
 } from "./cancellation.ts";
 
 type Callback = (value: unknown) => unknown;
-type Then = (this: unknown, done?: unknown, failed?: unknown) => unknown;
 
 const NativePromise = Promise;
-const attach = Reflect.get(Promise.prototype, "then") as Then;
 const RESOLVED = Promise.resolve();
 
 function owned(callback: unknown, restore: typeof rejectFor): unknown {
@@ -40,7 +38,7 @@ function owned(callback: unknown, restore: typeof rejectFor): unknown {
 }
 
 const then: Then = function (done, failed) {
-  return attach.call(this, owned(done, runFor), owned(failed, rejectFor));
+  return nativeThen.call(this, owned(done, runFor), owned(failed, rejectFor));
 };
 Reflect.defineProperty(Promise.prototype, "then", { value: then });
 
@@ -49,9 +47,9 @@ export function awaited(value: unknown): Promise<unknown> {
   const { owner } = chain;
   const restore = (): void => runFor(owner);
   // The engine calls `then` of other kinds of promises in a job of its own. Some of them begin their work only there.
-  if (!isNative(value) && typeof value === "object") attach.call(RESOLVED, restore);
+  if (!isNative(value) && typeof value === "object") nativeThen.call(RESOLVED, restore);
   const promise = NativePromise.resolve(value);
-  attach.call(promise, restore, (error: unknown) => rejectFor(owner, error));
+  nativeThen.call(promise, restore, (error: unknown) => rejectFor(owner, error));
   return promise;
 }
 

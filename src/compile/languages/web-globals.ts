@@ -35,6 +35,7 @@ const MODULES: Readonly<Record<string, readonly string[]>> = {
     ...["TextEncoderStream", "TextDecoderStream"],
     ...["ByteLengthQueuingStrategy", "CountQueuingStrategy"],
   ],
+  "streams/byte-streams.ts": ["ReadableByteStreamController"],
   "structured-clone.ts": ["structuredClone"],
   "surroundings.ts": ["self", "navigator", "WebSocket"],
   "text-coding.ts": ["TextEncoder", "TextDecoder"],
@@ -48,6 +49,8 @@ export function webGlobalsOf(program: string): string[] {
   if (/\.body\b|[{,]\s*body\s*[,}]/.test(program)) words.add("ReadableStream");
   // The clone of a response that is still arriving reads from a stream too.
   if (words.has("fetch") && program.includes(".clone()")) words.add("ReadableStream");
+  // Only a source with `type: "bytes"` makes a byte stream.
+  if (words.has("ReadableStream") && words.has("bytes")) words.add("ReadableByteStreamController");
   // `ctx.resume(id)` returns a Response.
   if (/\.resume\([^)]/.test(program)) words.add("Response");
   // `ctx.signal` and `request.signal` need AbortController, even if the program does not name that class.

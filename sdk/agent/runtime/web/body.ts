@@ -5,6 +5,8 @@ import { Blob, FormData, bytesOf, contentOf, joined, newStream, streamOf } from 
 import { Headers } from "./headers.ts";
 import { type Bytes, type ChunkReader, type Client, LongBody, whole } from "./http-call.ts";
 import { formOf, multipart, parametersOf } from "./multipart.ts";
+import { READABLE } from "./streams/keys.ts";
+import type { Readable } from "./streams/readable.ts";
 import { URLSearchParams } from "./url-search-params.ts";
 
 type Stream = ReadableStream<Uint8Array>;
@@ -57,11 +59,10 @@ export class Body {
   }
 
   get bodyUsed(): boolean {
-    // The standard gives programs no way to see that a stream was read or cancelled. web-streams-polyfill has this field.
     const stream = (this.#stream ?? this.#content) as
-      | { locked?: boolean; _disturbed?: boolean }
+      | { locked?: boolean; [READABLE]?: Readable }
       | undefined;
-    return this.#isUsed || stream?.locked === true || stream?._disturbed === true;
+    return this.#isUsed || stream?.locked === true || stream?.[READABLE]?.isDisturbed === true;
   }
 
   /** Reads the content. A body that is still arriving comes in parts. */

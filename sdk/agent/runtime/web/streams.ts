@@ -1,38 +1,45 @@
-/** Defines the streams of the package web-streams-polyfill, and TextEncoderStream and TextDecoderStream. */
-import {
-  ByteLengthQueuingStrategy,
-  CountQueuingStrategy,
-  ReadableStream,
-  TransformStream,
-  WritableStream,
-} from "web-streams-polyfill";
+/** Defines the classes of the WHATWG Streams standard, and TextEncoderStream and TextDecoderStream. */
+import { host } from "../host.ts";
 import { define } from "./define.ts";
-import { TextDecoder, TextEncoder } from "./text-coding.ts";
+import { ReadableStream } from "./streams/readable-stream.ts";
+import { ByteLengthQueuingStrategy, CountQueuingStrategy } from "./streams/strategies.ts";
+import { TransformStream } from "./streams/transform-stream.ts";
+import { WritableStream } from "./streams/writable-stream.ts";
+import { TextDecoder } from "./text-coding.ts";
 
-class TextEncoderStream extends TransformStream<string, Uint8Array> {
+type Controller<T> = TransformStreamDefaultController<T>;
+
+class TextEncoderStream extends TransformStream {
   readonly encoding = "utf-8";
 
   constructor() {
-    const encoder = new TextEncoder();
+    /** The first half of a surrogate pair with which the last chunk has ended. */
+    let open = "";
     super({
-      transform: (text, controller) => {
-        controller.enqueue(encoder.encode(text));
+      transform: (chunk: unknown, controller: Controller<Uint8Array>) => {
+        let text = `${open}${chunk as string}`;
+        open = (text.charCodeAt(text.length - 1) & 0xfc00) === 0xd800 ? text.slice(-1) : "";
+        if (open !== "") text = text.slice(0, -1);
+        if (text !== "") controller.enqueue(host.encode(text));
+      },
+      flush: (controller: Controller<Uint8Array>) => {
+        if (open !== "") controller.enqueue(host.encode("\ufffd"));
       },
     });
   }
 }
 
-class TextDecoderStream extends TransformStream<Uint8Array, string> {
+class TextDecoderStream extends TransformStream {
   readonly encoding: string;
 
   constructor(label?: string, options?: { fatal?: boolean; ignoreBOM?: boolean }) {
     const decoder = new TextDecoder(label, options);
     super({
-      transform: (bytes, controller) => {
+      transform: (bytes: Uint8Array, controller: Controller<string>) => {
         const text = decoder.decode(bytes, { stream: true });
         if (text !== "") controller.enqueue(text);
       },
-      flush: (controller) => {
+      flush: (controller: Controller<string>) => {
         const text = decoder.decode();
         if (text !== "") controller.enqueue(text);
       },

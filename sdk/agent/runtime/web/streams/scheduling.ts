@@ -1,0 +1,173 @@
+/**
+ * Lets streams wait with few promises and jobs, each of which costs as much as a dozen calls in the interpreter.
+ *
+ * Owns the tasks that are due. There are none between turns.
+ * 1. Code that waits continues for the handler that has begun the wait (see owners.ts).
+ * 2. If the program has replaced `then`, as AsyncLocalStorage does, each wait goes through its method instead.
+ * 3. An idle stream references no pending promise unless the program has asked for one, so an upgrade can carry it.
+ */
+import { nativeThen, rejectFor, runFor } from "../../cancellation.ts";
+import { chain } from "../../handlers.ts";
+import { Queue } from "./queue.ts";
+
+export type Callback = (this: never, ...args: never[]) => unknown;
+
+/** Gets the result of an operation. The result of `Promise.withResolvers` is one, but the streams' own need no promise. */
+export interface Waiter<T = undefined> {
+  resolve(value: T): void;
+  reject(error: unknown): void;
+}
+
+/** Holds the lock of a stream. */
+export interface Lock {
+  /** Called when the state of the stream may have changed. `isOver` is true once it has closed or finished failing. */
+  changed(isOver: boolean): void;
+}
+
+/** Tasks that one job runs. An endless pipe must leave room for the job that stops it. */
+const JOB_TASKS_MAX = 64;
+
+const NativePromise = Promise;
+const PROMISES = Promise.prototype as { readonly then: unknown };
+const call = Reflect.get(Function.prototype, "call") as Callback;
+/** The method before the program's own code has run. */
+const runtimeThen = PROMISES.then;
+
+/** Calls a method, even if it has a property `call` of its own. */
+export const invoke = call.bind(call as never) as (
+  method: Callback,
+  self: unknown,
+  ...args: unknown[]
+) => unknown;
+export const resolved = Promise.resolve.bind(NativePromise) as <T>(value?: T) => Promise<T>;
+export const rejected = Promise.reject.bind(NativePromise) as (error: unknown) => Promise<never>;
+export const withResolvers = Promise.withResolvers.bind(NativePromise) as <
+  T = undefined,
+>() => PromiseWithResolvers<T>;
+export const ignore = (): undefined => undefined;
+
+const RESOLVED = resolved();
+
+/** Calls an optional method of a source, sink or transformer. Returns a promise also if the method throws. */
+export function attempt(
+  method: Callback | undefined,
+  self: unknown,
+  ...args: unknown[]
+): Promise<unknown> {
+  try {
+    return resolved<unknown>(method && Reflect.apply(method, self, args));
+  } catch (error) {
+    return rejected(error);
+  }
+}
+
+/** Runs code in a job of its own. */
+export function later(code: () => void): void {
+  void RESOLVED.then(code);
+}
+
+/** Notifies the waiter in a later job, when `result` has settled. It may be a promise or any other value. */
+export function after(result: unknown, waiter: Waiter): void {
+  const { owner } = chain;
+  const done = (): void => {
+    runFor(owner);
+    waiter.resolve(undefined);
+  };
+  const then = PROMISES.then === runtimeThen ? nativeThen : (PROMISES.then as Callback);
+  if (result === undefined) invoke(then, RESOLVED, done);
+  else {
+    invoke(then, resolved(result), done, (error: unknown) => {
+      rejectFor(owner, error);
+      waiter.reject(error);
+    });
+  }
+}
+
+const tasks = new Queue<Task>();
+let hasJob = false;
+
+/** Work that pauses until other code resumes it. Tasks share a job, so a chain of pipes needs only one. */
+export abstract class Task {
+  owner: typeof chain.owner;
+  /** Resolves the promise that the task waits for if the program has replaced `then`. */
+  wake: Waiter["resolve"] | undefined;
+
+  abstract run(): void;
+
+  /** Notes the context of the running code, which the next run gets. */
+  pause(): void {
+    this.owner = chain.owner;
+    if (PROMISES.then === runtimeThen) return;
+    const { promise, resolve } = withResolvers();
+    this.wake = resolve;
+    void promise.then(() => {
+      runFor(this.owner);
+      this.run();
+    });
+  }
+
+  /** Schedules `run`. It may be called once after each `pause`. */
+  resume(): void {
+    const { wake } = this;
+    this.wake = undefined;
+    if (wake !== undefined) return wake(undefined);
+    tasks.push(this);
+    if (hasJob) return;
+    hasJob = true;
+    invoke(nativeThen, RESOLVED, runTasks);
+  }
+}
+
+function runTasks(): void {
+  try {
+    for (let left = JOB_TASKS_MAX; left > 0 && tasks.length > 0; left--) {
+      const task = tasks.shift();
+      runFor(task.owner);
+      task.run();
+    }
+  } finally {
+    hasJob = tasks.length > 0;
+    if (hasJob) invoke(nativeThen, RESOLVED, runTasks);
+  }
+}
+
+/** A promise such as `closed`, which is created only if the program reads it. Its rejection never counts as unhandled. */
+export class LazyPromise {
+  state: "pending" | "fulfilled" | "rejected" = "pending";
+  error: unknown;
+  made: Promise<undefined> | undefined;
+  waiter: Waiter | undefined;
+
+  get promise(): Promise<undefined> {
+    if (this.made !== undefined) return this.made;
+    const waiter = withResolvers();
+    invoke(nativeThen, waiter.promise, undefined, ignore);
+    if (this.state === "pending") this.waiter = waiter;
+    else if (this.state === "fulfilled") waiter.resolve(undefined);
+    else waiter.reject(this.error);
+    return (this.made = waiter.promise);
+  }
+
+  fulfil(): void {
+    if (this.state !== "pending") return;
+    this.state = "fulfilled";
+    this.waiter?.resolve(undefined);
+    this.waiter = undefined;
+  }
+
+  /** Replaces the promise if it has settled. */
+  fail(error: unknown): void {
+    this.renew();
+    this.state = "rejected";
+    this.error = error;
+    this.waiter?.reject(error);
+    this.waiter = undefined;
+  }
+
+  /** Replaces a settled promise with a pending one. */
+  renew(): void {
+    if (this.state === "pending") return;
+    this.state = "pending";
+    this.made = undefined;
+  }
+}

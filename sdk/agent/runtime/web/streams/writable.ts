@@ -1,0 +1,257 @@
+/**
+ * The state of a writable stream and its controller. The public objects and pipes work on it.
+ *
+ * 1. The sink runs one call at a time. A stream that fails meanwhile is "erroring" until that call has finished.
+ * 2. A stream that has ended references nothing of its sink.
+ */
+import { checkSize, type Size } from "./interfaces.ts";
+import { Queue } from "./queue.ts";
+import {
+  after,
+  attempt,
+  type Callback,
+  invoke,
+  type Lock,
+  rejected,
+  resolved,
+  type Waiter,
+  withResolvers,
+} from "./scheduling.ts";
+
+export interface Sink {
+  /** The `this` of the methods. */
+  readonly self: unknown;
+  readonly write: Callback | undefined;
+  readonly close: Callback | undefined;
+  readonly abort: Callback | undefined;
+}
+
+interface Write {
+  readonly chunk: unknown;
+  readonly size: number;
+  readonly waiter: Waiter | undefined;
+}
+
+interface Abort {
+  readonly waiter: PromiseWithResolvers<undefined>;
+  readonly reason: unknown;
+  /** True if the stream was failing already. The sink is then not aborted. */
+  readonly isLate: boolean;
+}
+
+/** Result of the `write` of a transform stream that will call `settle` itself. */
+export const DEFERRED = {};
+
+export class Writable implements Waiter {
+  state: "writable" | "erroring" | "errored" | "closed" = "writable";
+  error: unknown;
+  lock: Lock | undefined;
+  /** The call of the sink that has not finished. */
+  inFlight: "start" | "write" | "close" | undefined = "start";
+  /** The size and the waiter of the write in flight. */
+  writeSize = 0;
+  writeWaiter: Waiter | undefined;
+  /** Sum of the sizes of the queued writes and the one in flight. */
+  total = 0;
+  closing: Waiter | undefined;
+  aborting: Abort | undefined;
+  /** The reason for `signal`, once the stream is aborted. */
+  aborted: { readonly reason: unknown } | undefined;
+  aborter: AbortController | undefined;
+  /** The second argument of `write`. */
+  controller: unknown;
+  sink: Sink | undefined;
+  size: Size | undefined;
+  readonly highWaterMark: number;
+  readonly writes = new Queue<Write>();
+
+  /** The caller passes the result of `start` to `after`, with this object as the waiter. */
+  constructor(sink: Sink, highWaterMark: number, size: Size | undefined) {
+    this.sink = sink;
+    this.highWaterMark = highWaterMark;
+    this.size = size;
+  }
+
+  get desiredSize(): number | null {
+    if (this.state === "writable") return this.highWaterMark - this.total;
+    return this.state === "closed" ? 0 : null;
+  }
+
+  get hasEnded(): boolean {
+    return this.state === "closed" || this.state === "errored";
+  }
+
+  /** A program that reads `signal` has the class (see web-globals.ts of the node). */
+  get signal(): AbortSignal {
+    this.aborter ??= new AbortController();
+    if (this.aborted !== undefined) this.aborter.abort(this.aborted.reason);
+    return this.aborter.signal;
+  }
+
+  requireUnlocked(): void {
+    if (this.lock !== undefined) throw new TypeError("The WritableStream is locked");
+  }
+
+  /** Runs the strategy's function, which may change the stream. So callers check its state afterwards. */
+  measure(chunk: unknown): number {
+    const { size } = this;
+    try {
+      return size === undefined ? 1 : Number(size(chunk));
+    } catch (error) {
+      this.fail(error);
+      return 1;
+    }
+  }
+
+  /** A pipe passes no waiter. Its write ends at once if the sink returns no promise, because the standard leaves the timing of pipes open. */
+  write(chunk: unknown, size: number, waiter?: Waiter): void {
+    if (this.state !== "writable" || this.closing !== undefined) {
+      const isClosed = this.state === "closed" || (this.state === "erroring" && this.closing);
+      waiter?.reject(isClosed || this.state === "writable" ? closedError() : this.error);
+      return;
+    }
+    try {
+      if (size !== 1) checkSize(size);
+    } catch (error) {
+      this.writes.push({ chunk: undefined, size: 0, waiter });
+      this.fail(error);
+      return;
+    }
+    this.total += size;
+    if (waiter !== undefined) this.lock!.changed(false);
+    if (this.inFlight !== undefined) this.writes.push({ chunk, size, waiter });
+    else if (this.begin(chunk, size, waiter)) this.resolve();
+  }
+
+  /** Passes a chunk to the sink. Returns true if the write is complete, and the caller must end it. */
+  begin(chunk: unknown, size: number, waiter: Waiter | undefined): boolean {
+    const { write, self } = this.sink!;
+    this.inFlight = "write";
+    this.writeSize = size;
+    this.writeWaiter = waiter;
+    let result: unknown;
+    try {
+      result = write && invoke(write, self, chunk, this.controller);
+    } catch (error) {
+      result = rejected(error);
+    }
+    if (result === undefined && waiter === undefined) return true;
+    if (result !== DEFERRED) after(result, this);
+    return false;
+  }
+
+  /** Takes the result of a write that was DEFERRED. */
+  settle(result: unknown): void {
+    if (result === undefined && this.writeWaiter === undefined) this.resolve();
+    else if (result !== DEFERRED) after(result, this);
+  }
+
+  /** Called when the call in flight has finished. Begins the next one. */
+  resolve(): void {
+    if (this.inFlight === "close") return this.finish();
+    for (;;) {
+      const { total, writeSize } = this;
+      this.writeWaiter?.resolve(undefined);
+      this.inFlight = this.writeWaiter = undefined;
+      // Rounding errors could make the sum negative.
+      this.total = total > writeSize ? total - writeSize : 0;
+      this.lock?.changed(false);
+      if (this.state !== "writable") return this.finishErroring();
+      if (this.writes.length === 0) break;
+      const { chunk, size, waiter } = this.writes.shift();
+      if (!this.begin(chunk, size, waiter)) return;
+    }
+    if (this.closing !== undefined) this.closeSink();
+  }
+
+  /** Called when the call in flight has failed. */
+  reject(error: unknown): void {
+    if (this.inFlight === "close") {
+      this.closing!.reject(error);
+      this.aborting?.waiter.reject(error);
+      this.closing = this.aborting = undefined;
+    } else this.writeWaiter?.reject(error);
+    this.inFlight = this.writeWaiter = undefined;
+    if (this.state === "writable") this.fail(error);
+    else this.finishErroring();
+  }
+
+  close(): Promise<undefined> {
+    if (this.hasEnded || this.closing !== undefined) return rejected(closedError());
+    const waiter = (this.closing = withResolvers());
+    this.lock?.changed(false);
+    if (this.inFlight === undefined) this.closeSink();
+    return waiter.promise;
+  }
+
+  closeSink(): void {
+    const { close, self } = this.sink!;
+    this.inFlight = "close";
+    this.sink = this.size = undefined;
+    after(attempt(close, self), this);
+  }
+
+  /** A sink that has closed ends the stream well, even if it was aborted meanwhile. */
+  finish(): void {
+    this.closing!.resolve(undefined);
+    this.aborting?.waiter.resolve(undefined);
+    this.inFlight = this.closing = this.aborting = this.error = undefined;
+    this.state = "closed";
+    this.lock?.changed(true);
+  }
+
+  abort(reason: unknown): Promise<undefined> {
+    if (!this.hasEnded) {
+      this.aborted ??= { reason };
+      this.aborter?.abort(reason);
+    }
+    // A listener of the signal may have ended the stream.
+    if (this.hasEnded) return resolved();
+    if (this.aborting !== undefined) return this.aborting.waiter.promise;
+    const waiter = withResolvers();
+    this.aborting = { waiter, reason, isLate: this.state === "erroring" };
+    this.fail(reason);
+    return waiter.promise;
+  }
+
+  /** Does nothing if the stream has closed or failed. */
+  fail(error: unknown): void {
+    if (this.state !== "writable") return;
+    this.state = "erroring";
+    this.error = error;
+    this.size = undefined;
+    this.lock?.changed(false);
+    if (this.inFlight === undefined) this.finishErroring();
+  }
+
+  finishErroring(): void {
+    const { aborting, error, sink, writes } = this;
+    this.state = "errored";
+    this.aborting = this.sink = undefined;
+    while (writes.length > 0) writes.shift().waiter?.reject(error);
+    const end = (): void => {
+      this.closing?.reject(error);
+      this.closing = undefined;
+      this.lock?.changed(true);
+    };
+    if (aborting === undefined || aborting.isLate) {
+      aborting?.waiter.reject(error);
+      end();
+      return;
+    }
+    after(attempt(sink!.abort, sink!.self, aborting.reason), {
+      resolve() {
+        aborting.waiter.resolve(undefined);
+        end();
+      },
+      reject(failure) {
+        aborting.waiter.reject(failure);
+        end();
+      },
+    });
+  }
+}
+
+export function closedError(): TypeError {
+  return new TypeError("The WritableStream is closed or has failed");
+}
