@@ -160,7 +160,7 @@ optional.bytes = {
     if (strategy.size !== undefined) throw new RangeError("A byte stream takes no size function");
     const readable = new ByteReadable(source, highWaterMarkOf(strategy, 0), chunkBytes);
     if (chunkBytes === 0) throw new TypeError("autoAllocateChunkSize must be positive");
-    readable.controller = helperOf(ReadableByteStreamController, readable);
+    source.controller = helperOf(ReadableByteStreamController, readable);
     return readable;
   },
   reader: (stream) => new ReadableStreamBYOBReader(stream),

@@ -1,15 +1,15 @@
 /** Implements `ReadableStream.from`. */
 import { type Fields, isObject } from "./interfaces.ts";
-import { Readable } from "./readable.ts";
-import { after, attempt, type Callback, ignore, invoke, resolved } from "./scheduling.ts";
+import { ProgramSource, Readable } from "./readable.ts";
+import { attempt, type Callback, ignore, invoke, resolved } from "./scheduling.ts";
 
 /** Also takes an object with `getReader`, such as a stream of another implementation. */
 export function readableFrom(iterable: unknown): Readable {
   const self = sourceOf(iterable as Fields);
-  const [pull, cancel] = [Reflect.get(self, "pull"), Reflect.get(self, "cancel")];
-  const readable = new Readable({ self, pull, cancel }, 0);
-  readable.controller = readable;
-  after(undefined, readable);
+  const source = new ProgramSource(self, Reflect.get(self, "cancel"), Reflect.get(self, "pull"));
+  const readable = new Readable(source, 0);
+  source.controller = readable;
+  readable.watcher.watch(undefined);
   return readable;
 }
 

@@ -8,7 +8,7 @@
  */
 import { isObject, optionsOf } from "./interfaces.ts";
 import type { Readable, ReadResult } from "./readable.ts";
-import { after, later, type Lock, rejected, Task, type Waiter } from "./scheduling.ts";
+import { later, type Lock, rejected, Task, type Waiter, Watcher } from "./scheduling.ts";
 import { closedError, type Writable } from "./writable.ts";
 
 interface PipeOptions {
@@ -101,24 +101,35 @@ export class Pipe extends Task implements Lock, Waiter<ReadResult> {
   }
 
   resolve(result: ReadResult): void {
-    if (result.done) return;
-    if (nesting >= NESTING_MAX) return this.postpone(result);
-    const { target } = this;
+    if (!result.done) this.write(result.value);
+  }
+
+  write(chunk: unknown): void {
+    const source = this.source;
+    const target = this.target;
+    const wasOutlet = source.outlet !== undefined;
+    source.outlet = undefined;
+    if (nesting >= NESTING_MAX) return this.postpone(chunk);
     this.hasWritten = true;
     nesting++;
+    let isIdle: boolean;
     try {
-      target.write(result.value, target.size === undefined ? 1 : target.measure(result.value));
+      isIdle = target.pass(chunk);
     } finally {
       nesting--;
+    }
+    if (isIdle && wasOutlet && this.ending === undefined && source.chunks.length === 0) {
+      source.outlet = this;
+      return;
     }
     this.isReading = this.hasChunk = false;
     // Otherwise the end of the write in flight continues the pipe.
     if (target.inFlight === undefined || target.total < target.highWaterMark) this.changed(false);
   }
 
-  postpone(result: ReadResult): void {
+  postpone(chunk: unknown): void {
     this.hasChunk = true;
-    later(() => this.resolve(result));
+    later(() => this.write(chunk));
   }
 
   reject(): void {
@@ -126,14 +137,19 @@ export class Pipe extends Task implements Lock, Waiter<ReadResult> {
   }
 
   run(): void {
-    const { ending, target } = this;
+    const ending = this.ending;
+    const source = this.source;
+    const target = this.target;
     this.isDue = false;
     this.pause();
     if (ending === undefined) {
       if (this.isReading || target.total >= target.highWaterMark) return;
       if (target.state !== "writable") return;
       this.isReading = true;
-      this.source.read(this);
+      if (source.source!.usesOutlet === true && source.chunks.length === 0) {
+        source.outlet = this;
+        source.pull();
+      } else source.read(this);
       return;
     }
     const isWriting = ending.awaitsWrites && this.hasWritten && target.inFlight !== undefined;
@@ -184,7 +200,7 @@ export class Pipe extends Task implements Lock, Waiter<ReadResult> {
       if (left > 0) this.finish({ error });
       left = 0;
     };
-    for (const result of results) after(result, { resolve, reject });
+    for (const result of results) new Watcher({ resolve, reject }).watch(result);
   }
 
   finish(failure: Ending["failure"]): void {

@@ -18,7 +18,8 @@ export class Queue<T> {
 
   /** The queue must not be empty. */
   shift(): T {
-    const { items, head } = this;
+    const items = this.items;
+    const head = this.head;
     const item = items[head] as T;
     const length = --this.length;
     items[head] = undefined;

@@ -14,14 +14,14 @@ import {
 } from "./interfaces.ts";
 import { READABLE, STATE } from "./keys.ts";
 import { Pipe, pipeOptionsOf } from "./pipe.ts";
-import { Readable, type Source } from "./readable.ts";
+import { ProgramSource, Readable } from "./readable.ts";
 import { iteratorOf, ReadableStreamDefaultReader, readableOf } from "./readers.ts";
-import { after, invoke, rejected, withResolvers } from "./scheduling.ts";
+import { invoke, rejected, withResolvers } from "./scheduling.ts";
 import { Tee } from "./tee.ts";
 import { writableOf } from "./writable-stream.ts";
 
 interface ByteStreams {
-  create(source: Source, strategy: Strategy, chunkBytes: number | undefined): Readable;
+  create(source: ProgramSource, strategy: Strategy, chunkBytes: number | undefined): Readable;
   reader(stream: ReadableStream): object;
   /** Returns undefined if the stream is no byte stream. */
   tee(readable: Readable): Tee | undefined;
@@ -64,18 +64,18 @@ export class ReadableStream {
     const strategy = strategyOf(queuing);
     const { autoAllocateChunkSize: given } = self;
     const chunkBytes = given === undefined ? undefined : countOf(given, "autoAllocateChunkSize");
-    const source = { self, cancel: methodOf(self, "cancel"), pull: methodOf(self, "pull") };
+    const source = new ProgramSource(self, methodOf(self, "cancel"), methodOf(self, "pull"));
     const start = methodOf(self, "start");
     const { type } = self;
     let readable: Readable;
     if (type === undefined) {
       readable = new Readable(source, highWaterMarkOf(strategy, 1), strategy.size);
-      readable.controller = helperOf(ReadableStreamDefaultController, readable);
+      source.controller = helperOf(ReadableStreamDefaultController, readable);
     } else if (`${type as string}` !== "bytes" || optional.bytes === undefined)
       throw new TypeError('The type of a stream must be "bytes", and the program must name it');
     else readable = optional.bytes.create(source, strategy, chunkBytes);
     this[READABLE] = readable;
-    after(start && invoke(start, self, readable.controller), readable);
+    readable.watcher.watch(start && invoke(start, self, source.controller));
   }
 
   static from(iterable: unknown): ReadableStream {

@@ -8,7 +8,6 @@
 import { checkSize, type Size } from "./interfaces.ts";
 import { Queue } from "./queue.ts";
 import {
-  after,
   attempt,
   type Callback,
   ignore,
@@ -17,6 +16,7 @@ import {
   rejected,
   resolved,
   type Waiter,
+  Watcher,
 } from "./scheduling.ts";
 
 export interface ReadResult {
@@ -24,13 +24,42 @@ export interface ReadResult {
   readonly done: boolean;
 }
 
+/** Neither method throws. */
 export interface Source {
-  /** The `this` of both methods. */
+  pull(readable: Readable): void;
+  cancel(reason: unknown): Promise<unknown>;
+  /** True if the source passes its chunks to `outlet` itself. */
+  readonly usesOutlet?: boolean;
+}
+
+/** The source that a program has given to a stream. */
+export class ProgramSource implements Source {
   readonly self: unknown;
-  readonly pull: Callback | undefined;
-  readonly cancel: Callback | undefined;
-  /** True if `pull` only notes the demand. It may then be called again at once, so no job is needed. */
-  readonly isInstant?: boolean;
+  readonly onPull: Callback | undefined;
+  readonly onCancel: Callback | undefined;
+  controller: unknown;
+
+  constructor(self: unknown, cancel: Callback | undefined, pull: Callback | undefined) {
+    this.self = self;
+    this.onCancel = cancel;
+    this.onPull = pull;
+  }
+
+  pull(readable: Readable): void {
+    if (this.onPull === undefined) return;
+    readable.isBusy = true;
+    let result: unknown;
+    try {
+      result = invoke(this.onPull, this.self, this.controller);
+    } catch (error) {
+      result = rejected(error);
+    }
+    readable.watcher.watch(result);
+  }
+
+  cancel(reason: unknown): Promise<unknown> {
+    return attempt(this.onCancel, this.self, reason);
+  }
 }
 
 export class Readable implements Waiter {
@@ -45,8 +74,9 @@ export class Readable implements Waiter {
   pullsAgain = true;
   /** Sum of the sizes of the queued chunks. */
   total = 0;
-  /** The argument of `pull`. */
-  controller: unknown;
+  /** A pipe that waits for a chunk. It stands for a read that need not be renewed for each chunk. */
+  outlet: { write(chunk: unknown): void } | undefined;
+  /** Undefined once the stream has closed or failed. */
   source: Source | undefined;
   size: Size | undefined;
   readonly highWaterMark: number;
@@ -54,8 +84,9 @@ export class Readable implements Waiter {
   /** Undefined if each chunk has the size 1. */
   readonly sizes: Queue<number> | undefined;
   readonly reads = new Queue<Waiter<ReadResult>>();
+  readonly watcher: Watcher = new Watcher(this);
 
-  /** The caller passes the result of `start` to `after`, with this object as the waiter. */
+  /** The caller passes the result of `start` to `watcher`. */
   constructor(source: Source, highWaterMark: number, size?: Size) {
     this.source = source;
     this.highWaterMark = highWaterMark;
@@ -70,11 +101,12 @@ export class Readable implements Waiter {
 
   /** Whether the source may still add chunks. */
   get isOpen(): boolean {
-    return this.state === "readable" && !this.isClosing;
+    return this.source !== undefined && !this.isClosing;
   }
 
   requireOpen(): void {
-    if (!this.isOpen) throw new TypeError("The stream is closed or has failed");
+    if (this.source === undefined || this.isClosing)
+      throw new TypeError("The stream is closed or has failed");
   }
 
   requireUnlocked(): void {
@@ -88,14 +120,14 @@ export class Readable implements Waiter {
 
   /** Rejects the open reads. Creates the error only if there is one, because its stack trace is expensive. */
   release(): void {
-    this.lock = undefined;
+    this.lock = this.outlet = undefined;
     if (this.reads.length > 0) this.rejectReads(releasedError());
   }
 
   read(waiter: Waiter<ReadResult>): void {
     this.isDisturbed = true;
     if (this.chunks.length > 0) waiter.resolve({ value: this.take(), done: false });
-    else if (this.state === "readable") this.wait(waiter);
+    else if (this.source !== undefined) this.wait(waiter);
     else if (this.state === "closed") waiter.resolve({ value: undefined, done: true });
     else waiter.reject(this.error);
   }
@@ -149,22 +181,11 @@ export class Readable implements Waiter {
 
   /** Asks the source for a chunk if the stream wants one. Returns whether it does. */
   pull(): boolean {
-    if (this.reads.length === 0 && this.total >= this.highWaterMark) return false;
-    const { source } = this;
-    if (source === undefined || this.isClosing) return false;
-    if (source.pull === undefined) return true;
+    if (this.reads.length === 0 && this.outlet === undefined && this.total >= this.highWaterMark)
+      return false;
+    if (this.source === undefined || this.isClosing) return false;
     if (this.isBusy) this.pullsAgain = true;
-    else if (source.isInstant) invoke(source.pull, source.self, this);
-    else {
-      this.isBusy = true;
-      let result: unknown;
-      try {
-        result = invoke(source.pull, source.self, this.controller);
-      } catch (error) {
-        result = rejected(error);
-      }
-      after(result, this);
-    }
+    else this.source.pull(this);
     return true;
   }
 
@@ -216,12 +237,12 @@ export class Readable implements Waiter {
     if (source === undefined) return this.state === "closed" ? resolved() : rejected(this.error);
     this.end("closed");
     this.endReads();
-    return attempt(source.cancel, source.self, reason).then(ignore);
+    return source.cancel(reason).then(ignore);
   }
 
   end(state: "closed" | "errored"): void {
     this.state = state;
-    this.source = this.size = undefined;
+    this.source = this.size = this.outlet = undefined;
     this.total = 0;
     if (this.chunks.length > 0) {
       this.chunks.clear();

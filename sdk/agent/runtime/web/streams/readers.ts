@@ -3,7 +3,6 @@ import { publish } from "./interfaces.ts";
 import { READABLE, STATE } from "./keys.ts";
 import { type Readable, type ReadResult, releasedError } from "./readable.ts";
 import {
-  after,
   later,
   LazyPromise,
   type Lock,
@@ -87,7 +86,7 @@ export class ReadableStreamDefaultReader extends Reader {
   }
 
   read(): Promise<ReadResult> {
-    const { readable } = this[STATE];
+    const readable = this[STATE].readable;
     if (readable === undefined) return rejected(releasedError());
     const waiter = withResolvers<ReadResult>();
     readable.read(waiter);
@@ -123,7 +122,7 @@ class Iteration implements Lock, Waiter<ReadResult> {
     if (this.open++ === 0) this.begin(waiter, end);
     else {
       const begin = (): void => this.begin(waiter, end);
-      after(last, { resolve: begin, reject: begin });
+      last!.then(begin, begin);
     }
     return waiter.promise;
   }

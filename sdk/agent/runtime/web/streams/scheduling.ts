@@ -6,10 +6,11 @@
  * 2. If the program has replaced `then`, as AsyncLocalStorage does, each wait goes through its method instead.
  * 3. An idle stream references no pending promise unless the program has asked for one, so an upgrade can carry it.
  */
-import { nativeThen, rejectFor, runFor } from "../../cancellation.ts";
+import { nativeThen, rejectFor, runFor, type Then } from "../../cancellation.ts";
 import { chain } from "../../handlers.ts";
 import { Queue } from "./queue.ts";
 
+type Owner = typeof chain.owner;
 export type Callback = (this: never, ...args: never[]) => unknown;
 
 /** Gets the result of an operation. The result of `Promise.withResolvers` is one, but the streams' own need no promise. */
@@ -66,21 +67,33 @@ export function later(code: () => void): void {
   void RESOLVED.then(code);
 }
 
-/** Notifies the waiter in a later job, when `result` has settled. It may be a promise or any other value. */
-export function after(result: unknown, waiter: Waiter): void {
-  const { owner } = chain;
-  const done = (): void => {
-    runFor(owner);
-    waiter.resolve(undefined);
-  };
-  const then = PROMISES.then === runtimeThen ? nativeThen : (PROMISES.then as Callback);
-  if (result === undefined) invoke(then, RESOLVED, done);
-  else {
-    invoke(then, resolved(result), done, (error: unknown) => {
-      rejectFor(owner, error);
-      waiter.reject(error);
-    });
+/** Waits for the calls of one source, sink or transformer, one at a time. They share its callbacks, because closures are expensive. */
+export class Watcher {
+  readonly waiter: Waiter;
+  owner: Owner;
+
+  constructor(waiter: Waiter) {
+    this.waiter = waiter;
   }
+
+  /** Notifies the waiter in a later job, when `result` has settled. It may be a promise or any other value. */
+  watch(result: unknown): void {
+    this.owner = chain.owner;
+    const then = PROMISES.then === runtimeThen ? nativeThen : (PROMISES.then as Then);
+    then.call(result === undefined ? RESOLVED : resolved(result), this.done, this.failed);
+  }
+
+  readonly done = (): void => {
+    runFor(this.owner);
+    this.owner = undefined;
+    this.waiter.resolve(undefined);
+  };
+
+  readonly failed = (error: unknown): void => {
+    rejectFor(this.owner, error);
+    this.owner = undefined;
+    this.waiter.reject(error);
+  };
 }
 
 const tasks = new Queue<Task>();
@@ -88,7 +101,7 @@ let hasJob = false;
 
 /** Work that pauses until other code resumes it. Tasks share a job, so a chain of pipes needs only one. */
 export abstract class Task {
-  owner: typeof chain.owner;
+  owner: Owner;
   /** Resolves the promise that the task waits for if the program has replaced `then`. */
   wake: Waiter["resolve"] | undefined;
 
@@ -108,13 +121,13 @@ export abstract class Task {
 
   /** Schedules `run`. It may be called once after each `pause`. */
   resume(): void {
-    const { wake } = this;
+    const wake = this.wake;
     this.wake = undefined;
     if (wake !== undefined) return wake(undefined);
     tasks.push(this);
     if (hasJob) return;
     hasJob = true;
-    invoke(nativeThen, RESOLVED, runTasks);
+    nativeThen.call(RESOLVED, runTasks);
   }
 }
 
@@ -127,7 +140,7 @@ function runTasks(): void {
     }
   } finally {
     hasJob = tasks.length > 0;
-    if (hasJob) invoke(nativeThen, RESOLVED, runTasks);
+    if (hasJob) nativeThen.call(RESOLVED, runTasks);
   }
 }
 
@@ -141,7 +154,7 @@ export class LazyPromise {
   get promise(): Promise<undefined> {
     if (this.made !== undefined) return this.made;
     const waiter = withResolvers();
-    invoke(nativeThen, waiter.promise, undefined, ignore);
+    nativeThen.call(waiter.promise, undefined, ignore);
     if (this.state === "pending") this.waiter = waiter;
     else if (this.state === "fulfilled") waiter.resolve(undefined);
     else waiter.reject(this.error);

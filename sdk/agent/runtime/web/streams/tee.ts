@@ -1,11 +1,9 @@
 /** Splits a readable stream into two branches. It reads one chunk at a time, whenever either branch wants one. */
 import { Readable, type ReadResult, type Source } from "./readable.ts";
-import { after, later, type Lock, type Waiter, withResolvers } from "./scheduling.ts";
+import { later, type Lock, type Waiter, withResolvers } from "./scheduling.ts";
 
 /** The source of a branch. */
 class Branch implements Source {
-  readonly self = this;
-  readonly isInstant = true;
   readonly tee: Tee;
   isCancelled = false;
   reason: unknown;
@@ -41,8 +39,8 @@ export class Tee implements Lock, Waiter<ReadResult> {
     this.readable = readable;
     this.branches = [this.branchOf(this.sources[0]), this.branchOf(this.sources[1])];
     if (readable.state === "errored") this.changed();
-    after(undefined, this.branches[0]);
-    after(undefined, this.branches[1]);
+    this.branches[0].watcher.watch(undefined);
+    this.branches[1].watcher.watch(undefined);
   }
 
   branchOf(source: Source): Readable {
@@ -81,7 +79,7 @@ export class Tee implements Lock, Waiter<ReadResult> {
   }
 
   distribute(chunk: unknown): void {
-    const { branches } = this;
+    const branches = this.branches;
     if (branches[0].isOpen) branches[0].enqueue(chunk);
     if (branches[1].isOpen) branches[1].enqueue(chunk);
   }

@@ -13,7 +13,6 @@ import { STATE, WRITABLE } from "./keys.ts";
 import { type ReadableStream, streamOver } from "./readable-stream.ts";
 import { Readable, type Source } from "./readable.ts";
 import {
-  after,
   attempt,
   type Callback,
   invoke,
@@ -21,6 +20,7 @@ import {
   resolved,
   Task,
   type Waiter,
+  Watcher,
   withResolvers,
 } from "./scheduling.ts";
 import { WritableStream } from "./writable-stream.ts";
@@ -36,8 +36,7 @@ interface Transformer {
 
 /** The sink of the writable side, and the source of the readable side. */
 class Transform extends Task implements Sink, Source, Waiter {
-  readonly self = this;
-  readonly isInstant = true;
+  readonly usesOutlet = true;
   readonly readable: Readable;
   readonly writable: Writable;
   readonly controller = helperOf(TransformStreamDefaultController, this);
@@ -48,6 +47,7 @@ class Transform extends Task implements Sink, Source, Waiter {
   /** True while a chunk waits for the end of the backpressure. */
   isWaiting = false;
   chunk: unknown;
+  watcher: Watcher | undefined;
   /** The result of `flush` or `cancel`, of which only one runs. */
   ended: Promise<unknown> | undefined;
 
@@ -56,14 +56,6 @@ class Transform extends Task implements Sink, Source, Waiter {
     this.transformer = transformer;
     this.readable = new Readable(this, highWaterMarkOf(reading, 0), reading.size);
     this.writable = new Writable(this, highWaterMarkOf(writing, 1), writing.size);
-  }
-
-  write(chunk: unknown): unknown {
-    if (!this.hasBackpressure) return this.transform(chunk);
-    this.isWaiting = true;
-    this.chunk = chunk;
-    this.pause();
-    return DEFERRED;
   }
 
   pull(): void {
@@ -75,27 +67,32 @@ class Transform extends Task implements Sink, Source, Waiter {
 
   /** Transforms the chunk that has waited. */
   run(): void {
-    const { chunk, writable } = this;
+    const chunk = this.chunk;
+    const writable = this.writable;
     this.chunk = this.owner = undefined;
     if (writable.state === "erroring") writable.reject(writable.error);
-    else writable.settle(this.transform(chunk));
+    else writable.settle(this.write(chunk));
   }
 
-  /** Returns the result of the sink's `write`. */
-  transform(chunk: unknown): unknown {
-    const { transformer } = this;
+  write(chunk: unknown): unknown {
+    if (this.hasBackpressure) {
+      this.isWaiting = true;
+      this.chunk = chunk;
+      this.pause();
+      return DEFERRED;
+    }
+    const transformer = this.transformer;
     // The readable side is being cancelled, which will fail the writable side.
     if (transformer === undefined) return this.ended!.then(() => rejected(this.writable.error));
-    const { transform, self } = transformer;
     let result: unknown;
     try {
-      if (transform === undefined) this.enqueue(chunk);
-      else result = invoke(transform, self, chunk, this.controller);
+      if (transformer.transform === undefined) return this.enqueue(chunk);
+      result = invoke(transformer.transform, transformer.self, chunk, this.controller);
     } catch (error) {
       result = rejected(error);
     }
     if (result === undefined) return undefined;
-    after(result, this);
+    (this.watcher ??= new Watcher(this)).watch(result);
     return DEFERRED;
   }
 
@@ -110,8 +107,9 @@ class Transform extends Task implements Sink, Source, Waiter {
   }
 
   enqueue(chunk: unknown): void {
-    const { readable } = this;
-    if (readable.state !== "readable" || readable.isClosing) readable.requireOpen();
+    const readable = this.readable;
+    if (readable.outlet !== undefined) return readable.outlet.write(chunk);
+    readable.requireOpen();
     try {
       if (!readable.enqueue(chunk)) this.hasBackpressure = true;
     } catch (error) {
@@ -230,8 +228,8 @@ export class TransformStream {
     this[STATE] = { readable: streamOver(transform.readable), writable };
     const result = start && invoke(start, self, transform.controller);
     const started = result === undefined ? undefined : resolved(result);
-    after(started, transform.writable);
-    after(started, transform.readable);
+    transform.writable.watcher.watch(started);
+    transform.readable.watcher.watch(started);
   }
 
   get readable(): ReadableStream {

@@ -10,13 +10,50 @@ import {
 } from "./interfaces.ts";
 import { STATE, WRITABLE } from "./keys.ts";
 import { releasedError } from "./readable.ts";
-import { after, invoke, LazyPromise, type Lock, rejected, withResolvers } from "./scheduling.ts";
-import { Writable } from "./writable.ts";
+import {
+  attempt,
+  type Callback,
+  invoke,
+  LazyPromise,
+  type Lock,
+  rejected,
+  withResolvers,
+} from "./scheduling.ts";
+import { type Sink, Writable } from "./writable.ts";
 
 export function writableOf(stream: unknown): Writable {
   const writable = (stream as Partial<WritableStream> | null | undefined)?.[WRITABLE];
   if (writable === undefined) throw new TypeError("Expected a WritableStream");
   return writable;
+}
+
+/** The sink that a program has given to a stream. */
+class ProgramSink implements Sink {
+  readonly self: unknown;
+  readonly methods: Readonly<Record<keyof Sink, Callback | undefined>>;
+  controller: unknown;
+
+  constructor(self: unknown, methods: ProgramSink["methods"]) {
+    this.self = self;
+    this.methods = methods;
+  }
+
+  write(chunk: unknown): unknown {
+    const write = this.methods.write;
+    try {
+      return write && invoke(write, this.self, chunk, this.controller);
+    } catch (error) {
+      return rejected(error);
+    }
+  }
+
+  close(): Promise<unknown> {
+    return attempt(this.methods.close, this.self);
+  }
+
+  abort(reason: unknown): Promise<unknown> {
+    return attempt(this.methods.abort, this.self, reason);
+  }
 }
 
 class WritableStreamDefaultController {
@@ -50,12 +87,12 @@ export class WritableStream {
     const close = methodOf(self, "close");
     const start = methodOf(self, "start");
     const { type } = self;
-    const sink = { self, abort, close, write: methodOf(self, "write") };
+    const sink = new ProgramSink(self, { abort, close, write: methodOf(self, "write") });
     if (type !== undefined) throw new RangeError("A WritableStream has no type");
     const writable = new Writable(sink, highWaterMarkOf(strategy, 1), strategy.size);
-    writable.controller = helperOf(WritableStreamDefaultController, writable);
+    sink.controller = helperOf(WritableStreamDefaultController, writable);
     this[WRITABLE] = writable;
-    after(start && invoke(start, self, writable.controller), writable);
+    writable.watcher.watch(start && invoke(start, self, sink.controller));
   }
 
   get locked(): boolean {

@@ -7,23 +7,20 @@
 import { checkSize, type Size } from "./interfaces.ts";
 import { Queue } from "./queue.ts";
 import {
-  after,
-  attempt,
-  type Callback,
-  invoke,
   type Lock,
   rejected,
   resolved,
   type Waiter,
+  Watcher,
   withResolvers,
 } from "./scheduling.ts";
 
+/** No method throws. */
 export interface Sink {
-  /** The `this` of the methods. */
-  readonly self: unknown;
-  readonly write: Callback | undefined;
-  readonly close: Callback | undefined;
-  readonly abort: Callback | undefined;
+  /** Returns undefined if the write is complete, DEFERRED if the sink will report its end, and otherwise a result to wait for. */
+  write(chunk: unknown): unknown;
+  close(): Promise<unknown>;
+  abort(reason: unknown): Promise<unknown>;
 }
 
 interface Write {
@@ -39,7 +36,6 @@ interface Abort {
   readonly isLate: boolean;
 }
 
-/** Result of the `write` of a transform stream that will call `settle` itself. */
 export const DEFERRED = {};
 
 export class Writable implements Waiter {
@@ -58,14 +54,14 @@ export class Writable implements Waiter {
   /** The reason for `signal`, once the stream is aborted. */
   aborted: { readonly reason: unknown } | undefined;
   aborter: AbortController | undefined;
-  /** The second argument of `write`. */
-  controller: unknown;
+  /** Undefined once the sink is closing, or the stream has failed. */
   sink: Sink | undefined;
   size: Size | undefined;
   readonly highWaterMark: number;
   readonly writes = new Queue<Write>();
+  readonly watcher: Watcher = new Watcher(this);
 
-  /** The caller passes the result of `start` to `after`, with this object as the waiter. */
+  /** The caller passes the result of `start` to `watcher`. */
   constructor(sink: Sink, highWaterMark: number, size: Size | undefined) {
     this.sink = sink;
     this.highWaterMark = highWaterMark;
@@ -103,7 +99,28 @@ export class Writable implements Waiter {
     }
   }
 
-  /** A pipe passes no waiter. Its write ends at once if the sink returns no promise, because the standard leaves the timing of pipes open. */
+  /**
+   * Writes a chunk of a pipe. Returns true if the sink has finished with it, and the stream is idle again. The standard leaves the
+   * timing of pipes open, so such a write needs no job.
+   */
+  pass(chunk: unknown): boolean {
+    if (this.inFlight !== undefined || this.size !== undefined || this.sink === undefined) {
+      this.write(chunk, this.measure(chunk));
+      return false;
+    }
+    this.inFlight = "write";
+    this.total = this.writeSize = 1;
+    const result = this.sink.write(chunk);
+    if (result !== undefined || this.state !== "writable" || this.writes.length > 0) {
+      this.settle(result);
+      return false;
+    }
+    this.inFlight = undefined;
+    this.total = 0;
+    return true;
+  }
+
+  /** A pipe passes no waiter. */
   write(chunk: unknown, size: number, waiter?: Waiter): void {
     if (this.state !== "writable" || this.closing !== undefined) {
       const isClosed = this.state === "closed" || (this.state === "erroring" && this.closing);
@@ -125,36 +142,29 @@ export class Writable implements Waiter {
 
   /** Passes a chunk to the sink. Returns true if the write is complete, and the caller must end it. */
   begin(chunk: unknown, size: number, waiter: Waiter | undefined): boolean {
-    const { write, self } = this.sink!;
     this.inFlight = "write";
     this.writeSize = size;
     this.writeWaiter = waiter;
-    let result: unknown;
-    try {
-      result = write && invoke(write, self, chunk, this.controller);
-    } catch (error) {
-      result = rejected(error);
-    }
+    const result = this.sink!.write(chunk);
     if (result === undefined && waiter === undefined) return true;
-    if (result !== DEFERRED) after(result, this);
+    this.settle(result);
     return false;
   }
 
-  /** Takes the result of a write that was DEFERRED. */
+  /** Takes the result of the write in flight. */
   settle(result: unknown): void {
     if (result === undefined && this.writeWaiter === undefined) this.resolve();
-    else if (result !== DEFERRED) after(result, this);
+    else if (result !== DEFERRED) this.watcher.watch(result);
   }
 
   /** Called when the call in flight has finished. Begins the next one. */
   resolve(): void {
     if (this.inFlight === "close") return this.finish();
     for (;;) {
-      const { total, writeSize } = this;
       this.writeWaiter?.resolve(undefined);
       this.inFlight = this.writeWaiter = undefined;
       // Rounding errors could make the sum negative.
-      this.total = total > writeSize ? total - writeSize : 0;
+      this.total = this.total > this.writeSize ? this.total - this.writeSize : 0;
       this.lock?.changed(false);
       if (this.state !== "writable") return this.finishErroring();
       if (this.writes.length === 0) break;
@@ -185,10 +195,10 @@ export class Writable implements Waiter {
   }
 
   closeSink(): void {
-    const { close, self } = this.sink!;
+    const sink = this.sink!;
     this.inFlight = "close";
     this.sink = this.size = undefined;
-    after(attempt(close, self), this);
+    this.watcher.watch(sink.close());
   }
 
   /** A sink that has closed ends the stream well, even if it was aborted meanwhile. */
@@ -239,16 +249,17 @@ export class Writable implements Waiter {
       end();
       return;
     }
-    after(attempt(sink!.abort, sink!.self, aborting.reason), {
-      resolve() {
-        aborting.waiter.resolve(undefined);
+    const { resolve, reject } = aborting.waiter;
+    void sink!.abort(aborting.reason).then(
+      () => {
+        resolve(undefined);
         end();
       },
-      reject(failure) {
-        aborting.waiter.reject(failure);
+      (failure: unknown) => {
+        reject(failure);
         end();
       },
-    });
+    );
   }
 }
 
