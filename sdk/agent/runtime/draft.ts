@@ -32,9 +32,12 @@ export interface Draft {
   readonly extensions: Uint8Array | undefined;
 }
 
+/** Tags and values in turn. */
+type Extensions = (number | string)[];
+
 const TYPE_SHIFT = 8;
 const IS_BYTES = 1 << 16;
-const EXTENSION_HEADER_BYTES = 4;
+const EXTENSION_GAP = "\0\0\0\0";
 const EXTENSION_BYTES_MAX = 0xffff;
 
 classes.mayHavePrivateFields = (Class) => {
@@ -83,37 +86,41 @@ function read(binary: Uint8Array | BlobLike): Uint8Array {
   throw refusal("a Blob of a package", "Send the result of its method arrayBuffer.");
 }
 
+/** Adds the extensions in the order of their tags, because the host accepts no other. */
 function withOptions(draft: Draft, options: MessageOptions): Draft {
-  const { performative, contentType, headers = {} } = options;
+  const { performative, contentType, headers } = options;
   let { codes } = draft;
-  const extensions: [number, Uint8Array][] = [];
-  const add = (tag: number, value: string | undefined): void => {
-    if (value !== undefined)
-      extensions.push([tag, host.encode(wellFormed(value, "a header or field of the message"))]);
-  };
-  add(TAG_CONVERSATION_ID, options.conversationId);
-  add(TAG_REPLY_WITH, options.replyWith);
-  add(TAG_ONTOLOGY, options.ontology);
-  add(TAG_LANGUAGE, options.language);
-  add(TAG_PROTOCOL, options.protocol);
+  const extensions: Extensions = [];
+  add(extensions, TAG_CONVERSATION_ID, options.conversationId);
+  add(extensions, TAG_REPLY_WITH, options.replyWith);
+  add(extensions, TAG_ONTOLOGY, options.ontology);
+  add(extensions, TAG_LANGUAGE, options.language);
+  add(extensions, TAG_PROTOCOL, options.protocol);
   if (performative !== undefined) {
     const code = codeOf(PERFORMATIVES, performative);
     codes = (codes & ~0xff) | code;
-    if (code === OTHER) add(TAG_PERFORMATIVE, performative);
+    if (code === OTHER) add(extensions, TAG_PERFORMATIVE, performative);
   }
   if (contentType !== undefined) {
     const code = codeOf(CONTENT_TYPES, contentType);
     codes = (codes & ~0xff00) | (code << TYPE_SHIFT);
-    if (code === OTHER) add(TAG_CONTENT_TYPE, contentType);
+    if (code === OTHER) add(extensions, TAG_CONTENT_TYPE, contentType);
   }
-  for (const [key, value] of Object.entries(headers)) {
-    if (key === "" || key.includes("\0")) {
-      throw new TypeError("the name of a header must not be empty nor hold a zero byte");
+  if (headers !== undefined) {
+    for (const key of Object.keys(headers)) {
+      if (key === "" || key.includes("\0")) {
+        throw new TypeError("the name of a header must not be empty nor hold a zero byte");
+      }
+      // A value identifies nothing, and may be a text that was cut anywhere.
+      add(extensions, TAG_HEADER, `${key}\0${headerText(key, headers[key]!).toWellFormed()}`);
     }
-    // A value identifies nothing, and may be a text that was cut anywhere.
-    add(TAG_HEADER, `${key}\0${headerText(key, value).toWellFormed()}`);
   }
-  return { ...draft, codes, extensions: encoded(extensions) };
+  return { codes, content: draft.content, extensions: encoded(extensions) };
+}
+
+function add(extensions: Extensions, tag: number, value: string | undefined): void {
+  if (value !== undefined)
+    extensions.push(tag, String(wellFormed(value, "a header or field of the message")));
 }
 
 const RECEIVED_COOKIES_MAX = 256;
@@ -130,6 +137,7 @@ export function rememberCookies(joined: string | undefined): void {
 }
 
 function headerText(name: string, value: string | readonly string[]): string {
+  if (typeof value === "string" && name.length !== "set-cookie".length) return value;
   const values: readonly string[] = Array.isArray(value) ? value : [String(value)];
   if (name.toLowerCase() !== "set-cookie") return values.join(", ");
   // Cookies can have commas, so line breaks separate them.
@@ -146,27 +154,24 @@ function codeOf(names: readonly string[], name: string): number {
   return code < 0 ? OTHER : code;
 }
 
-function encoded(extensions: [number, Uint8Array][]): Uint8Array | undefined {
+/** Encodes all values with a single call of the host, with gaps for their tags and lengths. */
+function encoded(extensions: Extensions): Uint8Array | undefined {
   if (extensions.length === 0) return undefined;
-  // Sorts the extensions by tag, because the host accepts only this order.
-  extensions.sort((a, b) => a[0] - b[0]);
-  let size = 0;
-  for (const extension of extensions) {
-    const { length } = extension[1];
+  let all = "";
+  for (let i = 1; i < extensions.length; i += 2) all += EXTENSION_GAP + (extensions[i] as string);
+  const bytes = host.encode(all);
+  const isAscii = bytes.length === all.length;
+  for (let i = 0, at = 0; i < extensions.length; i += 2) {
+    const value = extensions[i + 1] as string;
+    const length = isAscii ? value.length : host.encode(value).length;
     if (length > EXTENSION_BYTES_MAX) {
       const text = `a header or field of the message has ${length} bytes`;
       throw new RangeError(`${text}, more than ${EXTENSION_BYTES_MAX}`);
     }
-    size += EXTENSION_HEADER_BYTES + length;
-  }
-  const bytes = new Uint8Array(size);
-  let at = 0;
-  for (const [tag, value] of extensions) {
-    bytes[at] = tag;
-    bytes[at + 2] = value.length & 0xff;
-    bytes[at + 3] = value.length >> 8;
-    bytes.set(value, at + EXTENSION_HEADER_BYTES);
-    at += EXTENSION_HEADER_BYTES + value.length;
+    bytes[at] = extensions[i] as number;
+    bytes[at + 2] = length & 0xff;
+    bytes[at + 3] = length >> 8;
+    at += EXTENSION_GAP.length + length;
   }
   return bytes;
 }

@@ -44,7 +44,7 @@ export class IncomingMessage implements Message {
   readonly flags: number;
   private envelope: Uint8Array;
   private known: Layout | undefined;
-  declare private headerOffsets: readonly number[] | undefined;
+  declare private knownHeaders: Map<string, string> | undefined;
 
   constructor(bytes: Uint8Array) {
     this.envelope = bytes;
@@ -149,11 +149,10 @@ export class IncomingMessage implements Message {
   }
 
   get replyByMs(): number | undefined {
-    const [at] = this.find(TAG_REPLY_BY);
+    const at = this.find(TAG_REPLY_BY);
     if (at === undefined) return undefined;
-    return (
-      this.layout.view.getUint32(at, true) + this.layout.view.getUint32(at + 4, true) * 4294967296
-    );
+    const { view } = this.layout;
+    return view.getUint32(at + 4, true) + view.getUint32(at + 8, true) * 4294967296;
   }
 
   get ontology(): string | undefined {
@@ -171,42 +170,48 @@ export class IncomingMessage implements Message {
   get headers(): Readonly<Record<string, string>> {
     // Creates an object without a prototype, because a header may have the same name as a member of the prototype.
     const headers = Object.create(null) as Record<string, string>;
-    for (const text of this.headerTexts()) {
-      const end = text.indexOf("\0");
-      headers[text.slice(0, end)] ??= text.slice(end + 1);
-    }
-    // They are for the node. An agent that passed them on would change its own asks.
-    for (const name of [SHIELD_HEADER, CANCEL_HEADER]) Reflect.deleteProperty(headers, name);
-    rememberCookies(headers["set-cookie"]);
+    this.eachHeader((value, name) => (headers[name] = value));
     return headers;
   }
 
-  /** Returns each header as its name, a zero and its value. Calls of the host are slow, so it decodes all headers with a single call if it can. */
-  private headerTexts(): string[] {
-    // Does not store the offsets, because the program may have frozen the message.
-    const offsets = this.headerOffsets ?? this.find(TAG_HEADER);
-    if (offsets.length === 0) return [];
-    const { extensionsAt, contentAt } = this.layout;
-    const all = this.decode(extensionsAt, contentAt);
-    // No byte gives more than one UTF-16 unit, even an invalid one. So if the lengths are equal, each byte gave exactly one.
-    if (all.length !== contentAt - extensionsAt) return offsets.map((at) => this.value(at));
-    return offsets.map((at) => all.slice(at - extensionsAt, at - extensionsAt + this.length(at)));
+  /** Passes the first value of each header that is meant for the program. */
+  eachHeader(visit: (value: string, name: string) => void): void {
+    // Does not store the headers, because the program may have frozen the message.
+    let headers = this.knownHeaders ?? this.readHeaders();
+    // They are for the node. An agent that passed them on would change its own asks.
+    if (headers.has(SHIELD_HEADER) || headers.has(CANCEL_HEADER)) {
+      headers = new Map(headers);
+      headers.delete(SHIELD_HEADER);
+      headers.delete(CANCEL_HEADER);
+    }
+    rememberCookies(headers.get("set-cookie"));
+    headers.forEach(visit);
   }
 
-  /** Returns one header. Decodes only the headers whose names have the same length and last character. The name must be ASCII. */
   header(name: string): string | undefined {
-    const offsets = (this.headerOffsets ??= this.find(TAG_HEADER));
-    const { envelope } = this;
-    const { length } = name;
-    const last = name.charCodeAt(length - 1);
-    // Iterators are slow in QuickJS.
-    for (let i = 0; i < offsets.length; i++) {
-      const at = offsets[i]!;
-      if (envelope[at + length] !== 0 || envelope[at + length - 1] !== last) continue;
-      const text = this.value(at);
-      if (text.startsWith(`${name}\0`)) return text.slice(name.length + 1);
+    return (this.knownHeaders ??= this.readHeaders()).get(name);
+  }
+
+  /** Each header is its name, a zero and its value. Calls of the host are slow, so it decodes all headers with a single call if it can. */
+  private readHeaders(): Map<string, string> {
+    const headers = new Map<string, string>();
+    const envelope = this.envelope;
+    const { extensionsAt: base, contentAt } = this.layout;
+    let all: string | undefined;
+    for (let at = base, end = 0; at < contentAt; at = end) {
+      end = at + 4 + envelope[at + 2]! + 256 * envelope[at + 3]!;
+      if (envelope[at] !== TAG_HEADER) continue;
+      all ??= this.decode(base, contentAt);
+      // No byte gives more than one UTF-16 unit, even an invalid one. So if the lengths are equal, each byte gave exactly one.
+      const isAligned = all.length === contentAt - base;
+      const zero = envelope.indexOf(0, at + 4);
+      if (zero < 0 || zero >= end) continue;
+      const name = isAligned ? all.slice(at + 4 - base, zero - base) : this.decode(at + 4, zero);
+      if (headers.has(name)) continue;
+      const value = isAligned ? all.slice(zero + 1 - base, end - base) : this.decode(zero + 1, end);
+      headers.set(name, value);
     }
-    return undefined;
+    return headers;
   }
 
   get errorCode(): string | undefined {
@@ -219,32 +224,20 @@ export class IncomingMessage implements Message {
   }
 
   private extension(tag: number): string | undefined {
-    const [at] = this.find(tag);
-    return at === undefined ? undefined : this.value(at);
+    const at = this.find(tag);
+    return at === undefined ? undefined : this.decode(at + 4, this.endOf(at));
   }
 
-  /** Returns the offsets of the values of all extensions with this tag. */
-  private find(tag: number): number[] {
-    const found: number[] = [];
-    const { envelope } = this;
+  /** Returns the offset of the first extension with this tag. Its value begins after four bytes. */
+  private find(tag: number): number | undefined {
     const { extensionsAt, contentAt } = this.layout;
-    // Repeats the code of length() to save a call, because this loop runs several times for each request to a route.
-    for (
-      let at = extensionsAt;
-      at < contentAt;
-      at += 4 + envelope[at + 2]! + 256 * envelope[at + 3]!
-    ) {
-      if (envelope[at] === tag) found.push(at + 4);
-    }
-    return found;
+    for (let at = extensionsAt; at < contentAt; at = this.endOf(at))
+      if (this.envelope[at] === tag) return at;
+    return undefined;
   }
 
-  private length(at: number): number {
-    return this.envelope[at - 2]! + 256 * this.envelope[at - 1]!;
-  }
-
-  private value(at: number): string {
-    return this.decode(at, at + this.length(at));
+  private endOf(at: number): number {
+    return at + 4 + this.envelope[at + 2]! + 256 * this.envelope[at + 3]!;
   }
 
   private decode(from: number, to: number): string {

@@ -1,8 +1,10 @@
 /** The content that requests and responses have in common. */
 import { openCharacterBytes } from "../../../../src/actors/message/http-parts.ts";
+import { runFor } from "../cancellation.ts";
+import { chain } from "../handlers.ts";
 import { host } from "../host.ts";
 import { Blob, FormData, bytesOf, contentOf, joined, newStream, streamOf } from "./blob.ts";
-import { Headers } from "./headers.ts";
+import { Headers, valuesOf } from "./headers.ts";
 import { type Bytes, type ChunkReader, type Client, LongBody, whole } from "./http-call.ts";
 import { formOf, multipart, parametersOf } from "./multipart.ts";
 import { READABLE } from "./streams/keys.ts";
@@ -38,12 +40,21 @@ export class Body {
   constructor(source: unknown, headers: unknown) {
     this.headers = new Headers(headers ?? undefined);
     if (source === undefined || source === null) return;
+    if (typeof source === "string") {
+      const values = valuesOf(this.headers);
+      if (!values.has("content-type")) values.set("content-type", ["text/plain;charset=UTF-8"]);
+      this.#content = host.encode(source) as Bytes;
+      return;
+    }
+    if (source instanceof OwnBytes) {
+      this.#content = source.bytes;
+      return;
+    }
     const content = source instanceof FormData ? multipart(source) : source;
     const type = typeOf(content);
     if (type !== "" && !this.headers.has("content-type")) this.headers.set("content-type", type);
     const isStream = typeof content === "object" && "getReader" in content;
     if (content instanceof Blob || content instanceof LongBody) this.#content = content;
-    else if (content instanceof OwnBytes) this.#content = content.bytes;
     else this.#content = isStream ? (content as Stream) : bytesOf(content);
   }
 
@@ -83,10 +94,7 @@ export class Body {
 
   async #read(join: typeof whole, client?: Client): Promise<Bytes> {
     const source = this.parts(client);
-    if (Array.isArray(source)) return join(source);
-    const parts: Bytes[] = [];
-    for await (const part of source) parts.push(part);
-    return join(parts);
+    return join(Array.isArray(source) ? source : await collected(source));
   }
 
   /** Implements `pipe` of the context. */
@@ -120,9 +128,8 @@ export class Body {
   }
 
   async text(): Promise<string> {
-    const text = host.decode(await this.#read(viewOf));
-    // A regular expression would search the whole text, and take about a microsecond for each character.
-    return text.startsWith("\ufeff") ? text.slice(1) : text;
+    const source = this.parts();
+    return textOf(Array.isArray(source) ? source : await collected(source));
   }
 
   async json(): Promise<unknown> {
@@ -170,6 +177,18 @@ export class Body {
   }
 }
 
+async function collected(source: Iterable<Bytes> | AsyncIterable<Bytes>): Promise<Bytes[]> {
+  const parts: Bytes[] = [];
+  for await (const part of source) parts.push(part);
+  return parts;
+}
+
+function textOf(parts: readonly Bytes[]): string {
+  const text = host.decode(viewOf(parts));
+  // A regular expression would search the whole text, and take about a microsecond for each character.
+  return text.startsWith("\ufeff") ? text.slice(1) : text;
+}
+
 /** Unlike `whole`, returns a single part without a copy also if its buffer has other data, as that of a request has. */
 function viewOf(parts: readonly Bytes[]): Bytes {
   return parts.length === 1 ? parts[0]! : joined(parts);
@@ -191,11 +210,14 @@ async function* partsOf(content: Blob | Stream, signal?: AbortSignal): AsyncGene
     return;
   }
   const reader = content.getReader();
+  // The runtime's own `await` restores no owner, and a read may run the stream's source.
+  const { owner } = chain;
   // Ends a read for which the stream has nothing yet.
   const cancel = (): void => void reader.cancel(signal!.reason).catch(() => undefined);
   signal?.addEventListener("abort", cancel);
   try {
     for (;;) {
+      runFor(owner);
       const { done, value } = await reader.read();
       signal?.throwIfAborted();
       if (done) return;
@@ -207,7 +229,6 @@ async function* partsOf(content: Blob | Stream, signal?: AbortSignal): AsyncGene
 }
 
 function typeOf(content: unknown): string {
-  if (typeof content === "string") return "text/plain;charset=UTF-8";
   if (content instanceof URLSearchParams) return `${FORM};charset=UTF-8`;
   return content instanceof Blob ? content.type : "";
 }

@@ -2,6 +2,11 @@
 import { define } from "./define.ts";
 
 const NAME = /^[!#$%&'*+.^_`|~\w-]+$/;
+/** Names that need no check. A regular expression costs as much as the rest of `get`, several times over. */
+const USUAL: ReadonlySet<unknown> = new Set([
+  ...["accept", "authorization", "cache-control", "content-length", "content-type", "cookie"],
+  ...["host", "location", "origin", "set-cookie", "user-agent"],
+]);
 const COOKIE = "set-cookie";
 const NONE = {};
 
@@ -15,8 +20,9 @@ export class Headers {
   readonly #values: HeaderValues;
 
   constructor(init: unknown = NONE) {
-    this.#values = init instanceof Headers ? new Map(init.#values) : new Map();
-    if (init === NONE || init instanceof Headers) return;
+    const isCopy = init !== NONE && init instanceof Headers;
+    this.#values = isCopy ? new Map(init.#values) : new Map();
+    if (init === NONE || isCopy) return;
     if (typeof init !== "object" || init === null) throw new TypeError("Headers need an object");
     const isIterable = Symbol.iterator in init;
     const pairs = isIterable ? (init as Iterable<[string, string]>) : Object.entries(init);
@@ -25,7 +31,8 @@ export class Headers {
 
   append(name: string, value: string): void {
     const key = keyOf(name);
-    this.#values.set(key, [...(this.#values.get(key) ?? []), textOf(value)]);
+    const text = textOf(value);
+    this.#values.set(key, this.#values.get(key)?.concat(text) ?? [text]);
   }
 
   delete(name: string): void {
@@ -82,6 +89,7 @@ export class Headers {
 }
 
 function keyOf(name: unknown): string {
+  if (USUAL.has(name)) return name as string;
   const key = String(name);
   if (!NAME.test(key)) throw new TypeError(`Invalid header name: ${JSON.stringify(key)}`);
   return key.toLowerCase();
@@ -91,7 +99,8 @@ function textOf(value: unknown): string {
   let text = String(value);
   // The regular expression is slow, and few values need it.
   if (text.trim() !== text) text = text.replace(/^[\t\n\r ]+|[\t\n\r ]+$/g, "");
-  if (/[\0\n\r]/.test(text)) throw new TypeError("Invalid header value");
+  if (text.includes("\n") || text.includes("\r") || text.includes("\0"))
+    throw new TypeError("Invalid header value");
   return text;
 }
 

@@ -9,7 +9,7 @@ import { log } from "../log.ts";
 import { type App, web } from "../requests.ts";
 import { OwnBytes, takeContent } from "./body.ts";
 import { Request, Response } from "./fetch.ts";
-import { Headers, valuesOf } from "./headers.ts";
+import { valuesOf } from "./headers.ts";
 import type { Bytes } from "./http-call.ts";
 import { type Head, nextTurn, ResponseSender } from "./response-sender.ts";
 
@@ -29,28 +29,31 @@ const controllers = new WeakMap<Handler, AbortController>();
 const resumed = new WeakMap<Handler, string>();
 
 function requestOf(handler: Handler): Request {
-  const { headers: sent, content } = handler.message!;
-  const origin = sent["http-origin"] ?? UNKNOWN_ORIGIN;
-  const method = sent["http-method"]!;
+  const message = handler.message!;
+  const content = message.content;
+  const origin = message.header("http-origin") ?? UNKNOWN_ORIGIN;
+  const method = message.header("http-method")!;
   const hasBody = content.length > 0 && method !== "GET" && method !== "HEAD";
-  const headers = new Headers();
-  const values = valuesOf(headers);
-  for (const name in sent) if (!name.startsWith(OWN)) values.set(name.toLowerCase(), [sent[name]!]);
-  values.set("host", [origin.slice(origin.indexOf("//") + 2)]);
-  if (hasBody) values.set("content-length", [String(content.length)]);
   // Only programs that name a signal have the class.
   const controller = typeof AbortController === "function" ? new AbortController() : undefined;
   if (controller !== undefined) {
     controllers.set(handler, controller);
     onCancel(handler, (error) => controller.abort(error));
   }
-  const query = sent["http-query"] ? `?${sent["http-query"]}` : "";
-  return new Request(`${origin}${sent["http-path"] ?? "/"}${query}`, {
+  const query = message.header("http-query");
+  const url = `${origin}${message.header("http-path") ?? "/"}${query ? `?${query}` : ""}`;
+  const request = new Request(url, {
     method,
-    headers,
     body: hasBody ? new OwnBytes(content as Bytes) : null,
     signal: controller?.signal ?? null,
   });
+  const values = valuesOf(request.headers);
+  message.eachHeader((value, name) => {
+    if (!name.startsWith(OWN)) values.set(name.toLowerCase(), [value]);
+  });
+  values.set("host", [origin.slice(origin.indexOf("//") + 2)]);
+  if (hasBody) values.set("content-length", [String(content.length)]);
+  return request;
 }
 
 /** Returns the third argument of `fetch`. Work continues after its handler anyway, and no other server could take a request. */
@@ -76,7 +79,7 @@ function headOf(response: Response, handler: Handler): Head {
   let contentType = "application/octet-stream";
   const isHead = handler.message?.header("http-method") === "HEAD";
   valuesOf(response.headers).forEach((values, name) => {
-    const value = values.join(", ");
+    const value = values.length === 1 ? values[0]! : values.join(", ");
     if (name === "content-type") contentType = value;
     else if (name === "set-cookie") headers[name] = values;
     else if (name === "location") headers[name] = withBase(value, handler);

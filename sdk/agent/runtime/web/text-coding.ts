@@ -48,8 +48,7 @@ export class TextDecoder {
   #isAfterStart = false;
 
   constructor(label = "utf-8", options: { fatal?: boolean; ignoreBOM?: boolean } = {}) {
-    const wanted = label.trim().toLowerCase();
-    const name = LABELS.find(([, labels]) => labels.test(wanted))?.[0];
+    const name = label === "utf-8" ? label : encodingOf(label);
     if (name === undefined) {
       throw new RangeError(
         `The "${label}" encoding is not supported: there are UTF-8, UTF-16 and latin1`,
@@ -60,17 +59,23 @@ export class TextDecoder {
     this.ignoreBOM = options.ignoreBOM ?? false;
   }
 
-  decode(input?: ArrayBuffer | ArrayBufferView, { stream = false } = {}): string {
-    let bytes = viewOf(input);
+  decode(input?: ArrayBuffer | ArrayBufferView, options?: { stream?: boolean } | null): string {
+    const stream = Boolean(options?.stream);
+    // Each new view costs as much as decoding a short text.
+    let bytes = input instanceof Uint8Array && input.length > 0 ? input : viewOf(input);
     if (this.#rest.length > 0) {
       const joined = new Uint8Array(this.#rest.length + bytes.length);
       joined.set(this.#rest);
       joined.set(bytes, this.#rest.length);
       bytes = joined;
+      this.#rest = new Uint8Array();
     }
-    const end = stream ? bytes.length - unfinished(this.encoding, bytes) : bytes.length;
-    this.#rest = bytes.slice(end);
-    const text = this.#textOf(bytes.subarray(0, end));
+    const open = stream ? unfinished(this.encoding, bytes) : 0;
+    if (open > 0) {
+      this.#rest = new Uint8Array(bytes.subarray(-open));
+      bytes = bytes.subarray(0, -open);
+    }
+    const text = this.#textOf(bytes);
     const isStart = !this.#isAfterStart;
     this.#isAfterStart = stream && (this.#isAfterStart || text !== "");
     return isStart && !this.ignoreBOM && text.startsWith(BOM) ? text.slice(1) : text;
@@ -105,6 +110,11 @@ export class TextDecoder {
       { code },
     );
   }
+}
+
+function encodingOf(label: string): string | undefined {
+  const wanted = label.trim().toLowerCase();
+  return LABELS.find(([, labels]) => labels.test(wanted))?.[0];
 }
 
 /** Returns the number of bytes at the end that belong to an incomplete character. */
