@@ -253,6 +253,7 @@ export const peer = {
 export const workerd = {
   ...peer,
   programs: { array: true, choices: PROGRAMS, default: PROGRAMS, describe: "programs to measure" },
+  actors: { type: "number", default: 8, describe: "actors that get requests at the same time" },
   warmUps: { type: "number", default: 3, describe: "rounds that are not measured" },
   rounds: { type: "number", default: 3, describe: "measurements of each server" },
 } as const;

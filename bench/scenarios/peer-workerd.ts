@@ -32,7 +32,6 @@ const REQUESTS = { counter: 500, chat: 20, stream: 2 } as const;
 export type Program = keyof typeof REQUESTS;
 export const PROGRAMS = Object.keys(REQUESTS) as Program[];
 
-const ACTORS = 8;
 /** Gives answers of about 300 words. */
 const SENTENCES = 37;
 /** Requests, one after the other, whose syncs are counted. */
@@ -40,6 +39,7 @@ const SYNCED_REQUESTS = 100;
 
 export interface WorkerdOptions extends PeerOptions {
   readonly programs: readonly Program[];
+  readonly actors: number;
   readonly warmUps: number;
   readonly rounds: number;
 }
@@ -135,11 +135,11 @@ async function compare(
 export async function measureProgram(
   servers: Readonly<Record<string, Server>>,
   program: Program,
-  { warmUps, rounds, say }: Pick<WorkerdOptions, "warmUps" | "rounds" | "say">,
+  { actors, warmUps, rounds, say }: Pick<WorkerdOptions, "actors" | "warmUps" | "rounds" | "say">,
 ): Promise<Figures> {
   const sides = Object.entries(servers);
   const round = async (server: Server): Promise<number[]> => {
-    const talks = Array.from({ length: ACTORS }, () => talk(server, program, REQUESTS[program]));
+    const talks = Array.from({ length: actors }, () => talk(server, program, REQUESTS[program]));
     return (await Promise.all(talks)).flat();
   };
   say(`${program}: warming up`);
@@ -150,7 +150,7 @@ export async function measureProgram(
     say(`${program}: round ${i} of ${rounds}`);
     for (const [k, [, server]] of sides.entries()) lateMs[k]!.push(await round(server));
   }
-  const requests = rounds * ACTORS * REQUESTS[program];
+  const requests = rounds * actors * REQUESTS[program];
   const figures: Figures = {};
   for (const [k, [side, server]] of sides.entries()) {
     for (const [name, total] of Object.entries(await server.totals()))

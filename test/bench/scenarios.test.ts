@@ -259,7 +259,7 @@ test("our side of a comparison with a peer, which is fetched for that alone", as
 
 test("our side of the comparison with Durable Objects", async () => {
   const data = join(directory, "programs");
-  const options = { warmUps: 0, rounds: 1, say: () => {} };
+  const options = { actors: 2, warmUps: 0, rounds: 1, say: () => {} };
   await withCaxtonPrograms(data, async (caxton) => {
     const counter = await measureProgram({ caxton }, "counter", options);
     expect(counter["caxton_turns"]).toBe(1);

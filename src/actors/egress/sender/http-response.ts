@@ -21,11 +21,13 @@ import type { SecretValues } from "../secrets/secrets.ts";
 export const ACCEPT_ENCODING = "gzip, br";
 
 /**
- * How long the gateway collects bytes for one part. Each part costs the agent a turn, so a model that writes word by word must not
- * cause a part for each word. The time starts short, because users wait for the first words, and doubles with each part.
+ * How long the gateway holds bytes back to join them with later ones. Each part costs the agent a turn, so a model that writes word
+ * by word must not cause a part for each word. The time starts short, because users wait for the first words, and doubles with each part.
  */
 const FIRST_PART_MS = 1;
-const PART_MS_MAX = 100;
+const PART_MS_MAX = 35;
+/** A chunk that a read gets this fast has arrived before the read. */
+const AT_ONCE_MS = 1;
 /** Content type of streamed model responses. A stream would not end within FIRST_PART_MS anyway, so its first part is returned without waiting. */
 const EVENT_STREAM = "text/event-stream";
 
@@ -69,24 +71,22 @@ export class ResponseBody {
   }
 
   /**
-   * Resolves with the next bytes, at most `bytesMax`. With "part", collects bytes until `#partMs` after the previous read, and longer if none
-   * have arrived by then. Only the first and the last read of a body can be empty.
+   * Resolves with the next bytes, at most `bytesMax`. With "part", no byte waits for longer than `#partMs`, unless the read comes
+   * late. Only the first and the last read of a body can be empty.
    */
   async read(
     bytesMax: number,
     kind: "whole" | "part",
   ): Promise<{ bytes: Buffer; isLast: boolean }> {
-    const dueMs = this.#readAtMs + this.#partMs - performance.now();
-    this.#partMs = Math.min(PART_MS_MAX, Math.max(FIRST_PART_MS, 2 * this.#partMs));
-    const wait = (): Promise<undefined> =>
-      dueMs > 0 ? setTimeout(dueMs, undefined) : setImmediate(undefined);
-    const due = kind === "whole" ? undefined : wait();
+    const askedAtMs = performance.now();
+    let due: Promise<undefined> | undefined;
     const chunks: Buffer[] = [this.#open];
     let size = this.#open.byteLength;
     let isLast = false;
     while (size < bytesMax) {
-      const mustWait = chunks.length === 1 && this.#isBegun;
-      const result = await this.#chunk(mustWait ? undefined : due);
+      const mustWait = kind === "whole" || (chunks.length === 1 && this.#isBegun);
+      if (!mustWait) due ??= this.#endOfPart(askedAtMs);
+      const result = await this.#chunk(due);
       if (result === undefined) break;
       isLast = result.done === true;
       if (result.value === undefined) break;
@@ -98,6 +98,7 @@ export class ResponseBody {
       size += chunk.byteLength;
     }
     this.#isBegun = true;
+    this.#partMs = Math.min(PART_MS_MAX, Math.max(FIRST_PART_MS, 2 * this.#partMs));
     this.#readAtMs = performance.now();
     const bytes = Buffer.concat(chunks);
     this.#mask.apply(bytes);
@@ -113,6 +114,16 @@ export class ResponseBody {
   /** Closes the connection if the body has not ended. A read then rejects. */
   end(): void {
     this.#body.destroy();
+  }
+
+  /** Resolves when a part that has just begun must leave. */
+  #endOfPart(askedAtMs: number): Promise<undefined> {
+    const nowMs = performance.now();
+    const leftMs = this.#readAtMs + this.#partMs - nowMs;
+    // The server writes so slowly that waiting would join nothing, or the agent reads so slowly that it joins enough.
+    if (leftMs <= 0) return setImmediate(undefined);
+    const hasJustArrived = nowMs - askedAtMs > AT_ONCE_MS;
+    return setTimeout(hasJustArrived ? this.#partMs : leftMs, undefined);
   }
 
   /** Resolves with the next chunk, or with undefined if `due` resolves first. */
