@@ -63,6 +63,14 @@ export class MessageRates {
     if (agent !== undefined) meter.count(agent, "allowed");
   }
 
+  /** Counts `count` messages if no rate limit applies to them. Otherwise returns false. */
+  takeIfUnlimited(caller: Caller, resource: Resource, count: number): boolean {
+    const { agent, rates } = this.#receiverOf(resource);
+    if (rates.length > 0 || this.#rateOfCaller(caller) !== undefined) return false;
+    if (agent !== undefined) this.#parts.rates.meter.count(agent, "allowed", count);
+    return true;
+  }
+
   /** An unknown agent has no name here, and no rates. The kernel refuses its messages. */
   #receiverOf({ namespace = "", agent: name = "" }: Resource): Receiver {
     const { agents, namespaces } = this.#parts.kernel;

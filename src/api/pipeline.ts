@@ -114,6 +114,22 @@ export class Pipeline {
     this.#limit(access, caller);
   }
 
+  /**
+   * Like `enter`, for `count` messages to any actors of the agent of `access`. Returns undefined, and counts nothing, if each message
+   * must enter by itself. While the gate has the returned version, the messages need no `leave`.
+   */
+  enterAll(
+    { permission, resource: { namespace, agent } }: Access,
+    caller: Caller,
+    count: number,
+  ): Pick<Passage, "grant" | "version"> | undefined {
+    const resource = { namespace, agent };
+    const grant = this.gate.rightsOf(caller).grantFor(permission!, resource);
+    if (grant === undefined || this.#audit.includesMessages) return undefined;
+    const isLimited = this.rates?.takeIfUnlimited(caller, resource, count) === false;
+    return isLimited ? undefined : { grant, version: this.gate.version };
+  }
+
   /** Called when the work has succeeded. Throws if the caller may no longer get the answer, and then `fail` must follow. */
   leave(passage: Passage): void {
     const { access, caller, grant, version } = passage;

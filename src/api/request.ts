@@ -79,17 +79,24 @@ const HIDDEN_REASON = "The text of this error is left out, because it contains a
 export class RequestRecord {
   readonly traceparent: string | undefined;
   readonly #api: ApiContext;
-  readonly #method: string;
+  readonly method: string;
   readonly #isBatched: boolean;
   #traceId: string | undefined;
-  readonly #startedAt = performance.now();
+  readonly startedAtMs: number;
   /** Span of the request. Undefined if the request is not sampled. */
   readonly #span: Pick<Span, "spanId" | "parentId" | "startMs"> | undefined;
 
-  constructor(api: ApiContext, method: string, traceparent: unknown, isBatched = false) {
+  constructor(
+    api: ApiContext,
+    method: string,
+    traceparent: unknown,
+    isBatched = false,
+    startedAtMs = performance.now(),
+  ) {
+    this.startedAtMs = startedAtMs;
     this.#isBatched = isBatched;
     this.#api = api;
-    this.#method = method;
+    this.method = method;
     const sent = typeof traceparent === "string" ? traceparent : "";
     const caller = sent === "" ? undefined : parseTraceparent(sent);
     this.#traceId = caller?.traceId;
@@ -107,8 +114,12 @@ export class RequestRecord {
     return (this.#traceId ??= newTraceId());
   }
 
+  get durationMs(): number {
+    return performance.now() - this.startedAtMs;
+  }
+
   originAt(protocol: CallOrigin["protocol"], address: string): CallOrigin {
-    return { protocol, method: this.#method, address, traceId: this.traceId };
+    return { protocol, method: this.method, address, traceId: this.traceId };
   }
 
   succeeded(): void {
@@ -123,20 +134,20 @@ export class RequestRecord {
     const { log, metrics, gate } = this.#api;
     // Errors quote parts of the request, such as its path.
     const reason = error && (gate.revealsToken(error.message) ? HIDDEN_REASON : error.message);
-    const durationMs = performance.now() - this.#startedAt;
-    metrics.requestEnded(this.#method, code, durationMs / 1000);
+    const { durationMs } = this;
+    metrics.requestEnded(this.method, code, durationMs / 1000);
     this.#endSpan(code, durationMs, reason);
     if (error === undefined && !log.isLevelEnabled("debug")) return;
     const isStranger =
       code === "UNAUTHENTICATED" ||
       code === "PERMISSION_DENIED" ||
       code === "RATE_EXCEEDED" ||
-      (error !== undefined && (this.#method === AGENT_ROUTE || this.#method === SETTLE_EVENT));
+      (error !== undefined && (this.method === AGENT_ROUTE || this.method === SETTLE_EVENT));
     if (isStranger && !failedStrangers.isDue(performance.now())) return;
     const isRepeated = this.#isBatched && error !== undefined && ERRORS[error.code].retryable;
     if (isRepeated && !repeatedInBatches.isDue(performance.now())) return;
     const line = {
-      method: this.#method,
+      method: this.method,
       code,
       durationMs: Math.round(durationMs * 1000) / 1000,
       traceId: this.traceId,
@@ -151,7 +162,7 @@ export class RequestRecord {
     this.#api.spans?.add({
       ...this.#span,
       traceId: this.traceId,
-      name: `caxton.api.${this.#method.replace(/(?<!^)[A-Z]/g, "_$&").toLowerCase()}`,
+      name: `caxton.api.${this.method.replace(/(?<!^)[A-Z]/g, "_$&").toLowerCase()}`,
       kind: "server",
       endMs: this.#span.startMs + durationMs,
       attributes: { "caxton.code": code },

@@ -10,8 +10,10 @@ import {
   ASK_TIMEOUT_DEFAULT_MS,
   type AskInput,
   type AskResult,
+  type RunListener,
   type SendInput,
   type SendResult,
+  type SendRun,
 } from "../actors/contract/index.ts";
 import type {
   BetweenPartitions,
@@ -101,6 +103,19 @@ export class Router implements PartitionCalls {
       return input.id === undefined ? { ...sent, duplicate: false } : sent;
     } finally {
       if (ticket !== undefined) this.tickets[partition]!.delete(ticket.n);
+    }
+  }
+
+  /** Makes single sends, because each may have to wait for its partition or be repeated. */
+  sendRun({ common, bytes, sends }: SendRun, listener: RunListener): void {
+    for (const [index, send] of sends.entries()) {
+      const receiver = bytes.toString("latin1", send.receiverFrom, send.receiverTo);
+      const id = bytes.toString("latin1", send.idFrom, send.idTo);
+      const content = bytes.subarray(send.contentFrom, send.contentTo);
+      this.send({ ...common, receiver, id, content }).then(
+        ({ duplicate, partition, frame }) => listener.accepted(index, duplicate, partition, frame),
+        (error: unknown) => listener.failed(index, error),
+      );
     }
   }
 

@@ -292,6 +292,7 @@ export function createKernel(
     messages: {
       cancel: (input) => cancelMessage(partitions, clusterVersion(), input),
       send: (input) => cluster.calls.send(input),
+      sendRun: (run, listener) => cluster.calls.sendRun(run, listener),
       ask: (input) => cluster.calls.ask(input),
       openIngress: (listener) => runtime.streams.open(listener),
       watchPartitions: (listener) => pool.watch(listener),

@@ -14,7 +14,7 @@ import { type ServerProcess, startServerProcess } from "../support/server.ts";
 import { TcpProxy } from "../support/tcp-proxy.ts";
 import { Callers, OPERATOR_TOKEN, WITH_OPERATOR } from "../support/teams.ts";
 import { until } from "../support/until.ts";
-import { callTo, outcomeOf, RawExchange } from "./raw-exchange.ts";
+import { callTo, outcomeOf, RawExchange, sendWithId } from "./raw-exchange.ts";
 
 const CALLS_MAX = 200;
 const ask = { ask: true };
@@ -116,6 +116,17 @@ describe("the stream", () => {
           "SendMessage default/ordered/own OK",
         ]),
       );
+  });
+
+  test("audits each of many like sends", async () => {
+    const exchange = open(await callers.token("many", "caller", "default"));
+    exchange.write(["a", "b"].map((key) => sendWithId(`default/ordered/${key}`, key, "report")));
+    expect(await outcomes(exchange, 2)).toEqual(["sent", "sent"]);
+    const audited = async () =>
+      (await admin.audit.listAuditRecords({ caller: "token:many" })).records.map(
+        (one) => one.target,
+      );
+    await expect.poll(audited).toContain("default/ordered/b");
   });
 
   test("counts each call against the rates, and in the metrics", async () => {

@@ -19,6 +19,14 @@ export function callTo(
   return MessageCall.create({ message, ...fields });
 }
 
+/** Consecutive sends of this kind to one agent make a run. */
+export function sendWithId(receiver: string, id: string, text: string, fields = {}): MessageCall {
+  const content = Buffer.from(text);
+  return MessageCall.create({
+    message: { receiver, id, contentType: "text/plain", content, ...fields },
+  });
+}
+
 /** Returns the code of a failure, the text of a reply, or "sent". */
 export function outcomeOf({ result }: MessageAnswer): string {
   if (result!.$case === "failure") return result!.value.error!.code;

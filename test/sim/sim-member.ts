@@ -143,6 +143,7 @@ export class SimMember {
     return {
       own: {
         send: (input, ticket) => this.requests.serve(input, ticket),
+        sendRun: notUsed,
         ask: (input) => this.requests.serve(input),
         query: (query) => node.query(query as Query) as Promise<never>,
         control: (partition, control) => node.control(partition, control),

@@ -90,8 +90,11 @@ export {
   type AskResult,
   type CancelInput,
   type CancelOutcome,
+  type RunListener,
+  type RunSend,
   type SendInput,
   type SendResult,
+  type SendRun,
   UNNAMED_CLIENT,
 } from "./messages.ts";
 export type {

@@ -1,4 +1,5 @@
 import type { TextField } from "../message/envelope-codes.ts";
+import type { OwnFields } from "../message/like-envelopes.ts";
 import type { Message } from "../message/message.ts";
 import type { MessageSubscriber } from "./watch.ts";
 import type { Ingress, IngressListener } from "./ingress.ts";
@@ -39,6 +40,25 @@ export interface SendResult {
   readonly partition: number;
   /** Number of the frame that made the message durable, or 0 if the receiver's agent is ephemeral. */
   readonly frame: number;
+}
+
+/** Offsets of what distinguishes a send from the others of its run. The receiver is valid and needs no escapes, and the id is ASCII. */
+export interface RunSend extends OwnFields {
+  /** The receiver's `hashAddress`. */
+  readonly hash: number;
+}
+
+/** Sends to actors of one agent. Each is `common` with a receiver, an id and a small content from `bytes`. */
+export interface SendRun {
+  readonly common: SendInput;
+  readonly bytes: Buffer;
+  readonly sends: readonly RunSend[];
+}
+
+/** Gets one call for each send of a run, with its index. See SendResult. */
+export interface RunListener {
+  accepted(index: number, duplicate: boolean, partition: number, frame: number): void;
+  failed(index: number, error: unknown): void;
 }
 
 export const ASK_TIMEOUT_DEFAULT_MS = 30_000;
@@ -87,6 +107,8 @@ export interface MessageOperations {
   cancel(input: CancelInput): Promise<CancelOutcome>;
   /** Sends a message. Resolves when the message is durable. */
   send(input: SendInput): Promise<SendResult>;
+  /** Does the same as `send` for each message, at a fraction of the cost. The listener may be called before this returns, but only with failures. */
+  sendRun(run: SendRun, listener: RunListener): void;
   /** Resolves with the reply. Without one, rejects with ASK_TIMEOUT, AGENT_FAILED or another code. */
   ask(input: AskInput): Promise<AskResult>;
   /** Connects the gateway that reads the NATS stream of client messages. Can be called only once. */

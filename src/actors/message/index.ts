@@ -83,6 +83,7 @@ export {
   findHeader,
   idOf,
   isClientAsk,
+  MESSAGE_ID_BYTES_MAX,
   receiverHash,
   receiverOf,
 } from "./envelope.ts";

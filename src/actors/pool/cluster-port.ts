@@ -13,7 +13,14 @@ import type { SendTicket } from "../partition/state/routed-sends.ts";
 import type { Query, QueryAnswers } from "../partition/query-protocol.ts";
 import type { RefetchRelays, RelayAcknowledged, RelayMessages } from "../worker/worker-protocol.ts";
 import type { NodeOperations } from "../contract/node.ts";
-import type { AskInput, AskResult, SendInput, SendResult } from "../contract/messages.ts";
+import type {
+  AskInput,
+  AskResult,
+  RunListener,
+  SendInput,
+  SendResult,
+  SendRun,
+} from "../contract/messages.ts";
 import type { AgentLogPart, AgentLogRequest } from "../contract/watch.ts";
 
 /** Messages that partitions send to each other. */
@@ -36,6 +43,7 @@ export interface PartitionAnswers extends QueryAnswers {
 export interface PartitionCalls {
   /** If `ticket` is set, the cluster's router chose the message id, not the client. The partition then detects a duplicate by the ticket. */
   send(input: SendInput, ticket?: SendTicket): Promise<SendResult>;
+  sendRun(run: SendRun, listener: RunListener): void;
   ask(input: AskInput): Promise<AskResult>;
   query<K extends keyof PartitionAnswers>(query: PartitionQuery<K>): Promise<PartitionAnswers[K]>;
   control(partition: number, control: Control): Promise<void>;

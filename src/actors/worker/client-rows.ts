@@ -26,8 +26,9 @@ const KINDS = ["accepted", "reply", "refused", "failure"] as const;
 /** The messages that the main thread posts to one worker together. */
 export class SubmissionRows {
   readonly #rows: number[] = [];
-  readonly #envelopes = new Packer();
-  #last: Uint8Array | undefined;
+  /** Each message's envelope, or the function that writes it. */
+  readonly #envelopes: (Buffer | ((target: Buffer, at: number) => void))[] = [];
+  #bytes = 0;
 
   /** The caller must not use the envelope afterwards, because its buffer may be transferred. */
   add(partition: number, submission: ClientSubmission): void {
@@ -41,16 +42,45 @@ export class SubmissionRows {
       (ticket === undefined ? 0 : TICKET);
     this.#rows.push(partition, requestId, flags, envelope.length);
     this.#rows.push(ticket?.router ?? 0, ticket?.n ?? 0, ticket?.floor ?? 0);
-    this.#envelopes.add(envelope, 0, envelope.length);
-    this.#last = envelope;
+    this.#envelopes.push(envelope);
+    this.#bytes += envelope.length;
+  }
+
+  /** Adds a send whose id the client has chosen. `write` encodes it, later, into the buffer that the worker gets. */
+  addSend(
+    partition: number,
+    requestId: number,
+    waitsForMailbox: boolean,
+    length: number,
+    write: (target: Buffer, at: number) => void,
+  ): void {
+    const flags = CHOSEN_ID | (waitsForMailbox ? WAITS_FOR_MAILBOX : 0);
+    this.#rows.push(partition, requestId, flags, length, 0, 0, 0);
+    this.#envelopes.push(write);
+    this.#bytes += length;
   }
 
   finish(): SubmitMessages {
+    return { kind: "submit", rows: this.#rows, bytes: new Uint8Array(this.#joined()) };
+  }
+
+  #joined(): ArrayBuffer {
+    const [first] = this.#envelopes;
     // Copying a large envelope would block this thread, so its buffer is transferred. A small one is in a pooled buffer, which can't be transferred.
-    const only = this.#rows.length === SUBMISSION_ROW ? this.#last : undefined;
-    const isWhole = only?.buffer instanceof ArrayBuffer && only.length === only.buffer.byteLength;
-    const bytes = isWhole ? new Uint8Array(only.buffer) : this.#envelopes.finish();
-    return { kind: "submit", rows: this.#rows, bytes };
+    const isWhole =
+      this.#envelopes.length === 1 &&
+      first instanceof Buffer &&
+      first.buffer instanceof ArrayBuffer &&
+      first.length === first.buffer.byteLength;
+    if (isWhole) return first.buffer;
+    const joined = Buffer.allocUnsafeSlow(this.#bytes);
+    let at = 0;
+    for (const [i, envelope] of this.#envelopes.entries()) {
+      if (typeof envelope === "function") envelope(joined, at);
+      else envelope.copy(joined, at);
+      at += this.#rows[i * SUBMISSION_ROW + 3]!;
+    }
+    return joined.buffer;
   }
 }
 

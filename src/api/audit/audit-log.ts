@@ -152,12 +152,20 @@ export class AuditLog implements Audit {
     await this.#stored(kind, this.#add(kind, factsOf(access), result, count));
   }
 
-  allowed(access: AuditedAccess, result: string): void {
+  get includesMessages(): boolean {
+    return this.#includedItems().has("messages");
+  }
+
+  #includedItems(): ReadonlySet<string> {
     const { include } = this.#options.config.current.audit;
     if (include !== this.#included.text) {
       this.#included = { text: include, items: new Set(itemsOf(include)) };
     }
-    const { items } = this.#included;
+    return this.#included.items;
+  }
+
+  allowed(access: AuditedAccess, result: string): void {
+    const items = this.#includedItems();
     const kind = access.kind === "message" ? "messages" : "reads";
     if (items.has(kind) || (items.has("contents") && READS_CONTENTS.has(access.permission))) {
       void this.#add(kind, factsOf(access), result);

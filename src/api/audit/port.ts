@@ -49,6 +49,8 @@ export interface Audit {
   beginChange(access: AuditedAccess): Promise<(result: string) => Promise<void>>;
   /** Called before a refusal is answered. Never rejects. `count` is the number of such accesses, 1 by default. */
   refused(access: AuditedAccess, result: string, count?: number): Promise<void>;
+  /** Whether `allowed` records messages. */
+  readonly includesMessages: boolean;
   /** Called after a read or a message. */
   allowed(access: AuditedAccess, result: string): void;
 }

@@ -3,6 +3,7 @@
  * an error detail and without a log line.
  */
 import type { ServiceDefinition } from "@grpc/grpc-js";
+import { asBuffer } from "../../base/bytes.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { LiveConfig } from "../../base/config/live-config.ts";
 import { MessageServiceService } from "../../gen/caxton/v1/message.ts";
@@ -10,6 +11,7 @@ import { checkFields, checkRequestBytes } from "../http/request-size.ts";
 import { rememberLast } from "../service/method.ts";
 import { refusal } from "../service/validate.ts";
 import { encodeAskResponse } from "./ask-response.ts";
+import { readBatch } from "./read-batch.ts";
 
 const encodedBytes = new WeakMap<object, number>();
 
@@ -25,11 +27,14 @@ export function encodedBytesOf(request: object): number {
 export function decodedByUs(definition: ServiceDefinition, config: LiveConfig): ServiceDefinition {
   const methods = Object.entries(definition).map(([name, method]) => {
     const methodName = method.path.split("/").at(-1)!;
+    const isExchange = method === MessageServiceService.exchangeMessages;
     const requestDeserialize = (bytes: Buffer): unknown => {
       try {
         checkRequestBytes(methodName, "protobuf", bytes.length, config);
         checkFields(methodName, bytes, config);
-        const request = method.requestDeserialize(bytes) as object;
+        const request = (
+          isExchange ? readBatch(bytes) : method.requestDeserialize(bytes)
+        ) as object;
         if (method.requestStream) encodedBytes.set(request, bytes.length);
         return request;
       } catch (error) {
@@ -38,6 +43,8 @@ export function decodedByUs(definition: ServiceDefinition, config: LiveConfig): 
         return refusal({ at: "request", message });
       }
     };
+    // The stream's handler encodes its responses itself.
+    if (isExchange) return [name, { ...method, requestDeserialize, responseSerialize: asBuffer }];
     const encode = (
       method === MessageServiceService.ask ? encodeAskResponse : method.responseSerialize
     ) as (answer: unknown) => Buffer;

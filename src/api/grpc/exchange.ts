@@ -11,11 +11,11 @@
  */
 import type { ServerDuplexStream } from "@grpc/grpc-js";
 import { afterEffect, CaxtonError } from "../../base/errors.ts";
-import type {
-  ExchangeLimits,
-  ExchangeMessagesRequest,
+import {
+  type ExchangeLimits,
   ExchangeMessagesResponse,
-  MessageAnswer,
+  type MessageAnswer,
+  type MessageCall,
 } from "../../gen/caxton/v1/message.ts";
 import { BATCH_CALLS_MAX, batchBytesMax } from "../http/request-size.ts";
 import type { OpenCall } from "../open-calls.ts";
@@ -23,6 +23,9 @@ import { type ApiContext, type IncomingCall, nodeIsStopping } from "../request.t
 import { encodeFailure } from "../service/encode-failure.ts";
 import { makeCall } from "../service/message-batches.ts";
 import { LOGIN } from "../pipeline.ts";
+import { callsOf, makeRun, type RunBatch, type SentAnswer } from "../service/send-runs.ts";
+import { AnswerWriter } from "./answer-writer.ts";
+import type { BatchRequest } from "./read-batch.ts";
 import { RequestStream } from "./request-stream.ts";
 
 /** Size at which a response takes no further answer. Clients of gRPC accept 4 MiB by default. */
@@ -40,10 +43,7 @@ const REPLY_BYTES = 512;
 const FAILURE_BYTES = 1024;
 const RETRY_AFTER_MS = 1000;
 
-export type ExchangeStream = ServerDuplexStream<
-  ExchangeMessagesRequest | CaxtonError,
-  ExchangeMessagesResponse
->;
+export type ExchangeStream = ServerDuplexStream<BatchRequest | CaxtonError, Uint8Array>;
 
 /** Sizes of answers. An answer is large if it exceeds UNREAD_BYTES_MAX. */
 type AnswerBytes = Record<"small" | "large", number>;
@@ -68,7 +68,7 @@ export class Exchange {
   #sendBytes = 0;
   readonly #unread: AnswerBytes = { small: 0, large: 0 };
   /** Answers for the next response. */
-  #answers: MessageAnswer[] = [];
+  readonly #answers = new AnswerWriter();
   #answerBytes: AnswerBytes = { small: 0, large: 0 };
   #isYielding = false;
   #hasTakenCalls = false;
@@ -111,15 +111,15 @@ export class Exchange {
       this.#end(nodeIsStopping());
       return;
     }
-    stream.write({ answers: [], limits: this.#limits });
-    stream.on("data", (request: ExchangeMessagesRequest | CaxtonError) => this.#take(request));
+    stream.write(ExchangeMessagesResponse.encode({ answers: [], limits: this.#limits }).finish());
+    stream.on("data", (request: BatchRequest | CaxtonError) => this.#take(request));
     stream.once("end", () => {
       this.#hasAllRequests = true;
       this.#endIfDone();
     });
   }
 
-  #take(request: ExchangeMessagesRequest | CaxtonError): void {
+  #take(request: BatchRequest | CaxtonError): void {
     if (this.#isEnded) return;
     if (request instanceof CaxtonError) {
       this.#end(request);
@@ -130,17 +130,32 @@ export class Exchange {
     this.#requests.taken(request);
     const incoming = this.#ports.incoming();
     const refusal = (this.#refusal ??= api.gate.refusalOf(incoming.caller));
-    const batch = { api, incoming, refusal, answered: this.#answered.bind(this) };
-    for (const call of request.calls) {
-      // An ask may wait for a later call, so its bytes must not stop the stream.
-      const bytes = call.ask ? 0 : CALL_BYTES + (call.message?.content.length ?? 0);
-      this.#unanswered++;
-      this.#sendBytes += bytes;
-      makeCall(batch, call, bytes);
+    const batch: RunBatch = {
+      api,
+      incoming,
+      refusal,
+      tagOf: sendBytesOf,
+      answered: this.#answered.bind(this),
+      sent: this.#sent.bind(this),
+    };
+    this.#unanswered += request.calls;
+    for (const part of request.parts) {
+      if (!("sends" in part)) this.#make(batch, part);
+      else if (!makeRun(batch, part)) for (const call of callsOf(part)) this.#make(batch, call);
+      else
+        for (const send of part.sends)
+          this.#sendBytes += sendBytesOf(send.contentTo - send.contentFrom);
     }
-    this.#yield(request.calls.length);
+    this.#yield(request.calls);
     this.#regulate();
     this.#endIfDone();
+  }
+
+  #make(batch: RunBatch, call: MessageCall): void {
+    // An ask may wait for a later call, so its bytes must not stop the stream.
+    const bytes = call.ask ? 0 : sendBytesOf(call.message?.content.length ?? 0);
+    this.#sendBytes += bytes;
+    makeCall(batch, call, bytes);
   }
 
   /** Lets a large batch go to the workers before the next is read. Otherwise the node and the client would take turns being idle. */
@@ -158,9 +173,21 @@ export class Exchange {
     this.#sendBytes -= sendBytes;
     if (this.#isEnded) return;
     const answer = made.result?.$case === "replied" ? this.#unlessUnread(made) : made;
+    this.#answers.add(answer);
+    this.#added(bytesOf(answer));
+  }
+
+  #sent(answer: SentAnswer, duplicate: boolean, partition: number, frame: number): void {
+    this.#unanswered--;
+    this.#sendBytes -= sendBytesOf(answer.contentBytes);
+    if (this.#isEnded) return;
+    this.#answers.addSent(answer, duplicate, partition, frame);
+    this.#added(ANSWER_BYTES);
+  }
+
+  #added(bytes: number): void {
     // The results of one commit arrive in one chain of microtasks, which a tick follows.
-    if (this.#answers.push(answer) === 1) process.nextTick(() => this.#flush());
-    const bytes = bytesOf(answer);
+    if (totalOf(this.#answerBytes) === 0) process.nextTick(() => this.#flush());
     const size = sizeOf(bytes);
     this.#ports.unread[size] += bytes;
     this.#unread[size] += bytes;
@@ -189,11 +216,10 @@ export class Exchange {
   }
 
   #write(): void {
-    const [answers, bytes] = [this.#answers, this.#answerBytes];
-    if (answers.length === 0) return;
-    this.#answers = [];
+    const bytes = this.#answerBytes;
+    if (totalOf(bytes) === 0) return;
     this.#answerBytes = { small: 0, large: 0 };
-    this.#stream.write({ answers, limits: undefined }, () => {
+    this.#stream.write(this.#answers.finish(), () => {
       // The handler of "close" subtracts all that is left.
       if (this.#stream.destroyed) return;
       this.#release(bytes);
@@ -240,6 +266,7 @@ export class Exchange {
   }
 }
 
+const sendBytesOf = (contentBytes: number): number => CALL_BYTES + contentBytes;
 const sizeOf = (bytes: number): keyof AnswerBytes => (bytes > UNREAD_BYTES_MAX ? "large" : "small");
 const totalOf = ({ small, large }: AnswerBytes): number => small + large;
 

@@ -159,8 +159,8 @@ export class ApiMetrics implements KernelWatcher {
     return this.#registry.contentType;
   }
 
-  requestEnded(method: string, code: string, seconds: number): void {
-    this.#requests.observe(method, code, seconds);
+  requestEnded(method: string, code: string, seconds: number, count = 1): void {
+    this.#requests.observe(method, code, seconds, count);
   }
 
   messageAccepted(count = 1): void {

@@ -11,7 +11,7 @@ interface Counted {
 export class RequestDurations {
   readonly #byMethod = new Map<string, Map<string, Counted>>();
 
-  observe(method: string, code: string, seconds: number): void {
+  observe(method: string, code: string, seconds: number, count: number): void {
     let byCode = this.#byMethod.get(method);
     if (byCode === undefined) this.#byMethod.set(method, (byCode = new Map<string, Counted>()));
     let counted = byCode.get(code);
@@ -21,8 +21,8 @@ export class RequestDurations {
     }
     let bucket = 0;
     while (bucket < SECONDS.length && seconds > SECONDS[bucket]!) bucket++;
-    counted.counts[bucket]!++;
-    counted.sum += seconds;
+    counted.counts[bucket]! += count;
+    counted.sum += seconds * count;
   }
 
   get histogram(): CountedHistogram {

@@ -28,6 +28,8 @@ import {
   sendInput,
 } from "./message-service.ts";
 
+export const SEND_METHOD = "SendMessage";
+
 /** The request or the stream that carries calls. */
 export interface Batch {
   readonly api: ApiContext;
@@ -40,7 +42,9 @@ export interface Batch {
 
 /** An allowed message reaches the kernel in the same step, so the calls keep their order. */
 export function makeCall(batch: Batch, call: MessageCall, tag: number): void {
-  new BatchedCall(batch, call, tag).start(call);
+  const traceparent = call.traceparent || batch.incoming.traceparent;
+  const record = new RequestRecord(batch.api, call.ask ? "Ask" : SEND_METHOD, traceparent, true);
+  new BatchedCall(batch, call.message?.receiver ?? "", call.callId, record, tag).start(call);
 }
 
 export function batchMessages(
@@ -60,9 +64,8 @@ export function batchMessages(
   });
 }
 
-class BatchedCall implements Passage, CallOrigin {
+export class BatchedCall implements Passage, CallOrigin {
   readonly access: Access;
-  readonly method: string;
   grant: Grant | undefined;
   version = 0;
   readonly #batch: Batch;
@@ -71,14 +74,16 @@ class BatchedCall implements Passage, CallOrigin {
   readonly #record: RequestRecord;
   #ask: ConversationAsk | undefined;
 
-  constructor(batch: Batch, call: MessageCall, tag: number) {
-    this.access = sendingTo(call.message?.receiver ?? "");
-    this.method = call.ask ? "Ask" : "SendMessage";
+  constructor(batch: Batch, receiver: string, callId: number, record: RequestRecord, tag: number) {
+    this.access = sendingTo(receiver);
     this.#batch = batch;
-    this.#callId = call.callId;
+    this.#callId = callId;
     this.#tag = tag;
-    const traceparent = call.traceparent || batch.incoming.traceparent;
-    this.#record = new RequestRecord(batch.api, this.method, traceparent, true);
+    this.#record = record;
+  }
+
+  get method(): string {
+    return this.#record.method;
   }
 
   get caller(): Caller {
@@ -122,21 +127,21 @@ class BatchedCall implements Passage, CallOrigin {
       this.#await(resultOf<SendResult | AskResult>(input, result));
       if (call.ask) this.#ask = conversationAskOf(api, call.message!);
     } catch (error) {
-      this.#failed(error);
+      this.failed(error);
     }
   }
 
   #await(result: Promise<SendResult | AskResult>): void {
-    result.then(this.#succeeded.bind(this), this.#failed.bind(this));
+    result.then(this.succeeded.bind(this), this.failed.bind(this));
   }
 
-  #succeeded(result: SendResult | AskResult): void {
+  succeeded(result: SendResult | AskResult): void {
     const { api } = this.#batch;
     if (!result.duplicate) api.metrics.messageAccepted();
     try {
       api.pipeline.leave(this);
     } catch (error) {
-      this.#failed(error);
+      this.failed(error);
       return;
     }
     this.#record.succeeded();
@@ -147,7 +152,7 @@ class BatchedCall implements Passage, CallOrigin {
     );
   }
 
-  #failed(thrown: unknown): void {
+  failed(thrown: unknown): void {
     this.#answerWith(this.#batch.api.pipeline.fail(this, thrown));
   }
 

@@ -1,6 +1,6 @@
 /** Validates the fields of requests. An error lists all findings. */
 import { isUtf8 } from "node:buffer";
-import type { AgentFilter } from "../../actors/contract/index.ts";
+import type { AgentFilter, RunSend } from "../../actors/contract/index.ts";
 import { escapeAddress, TEXT_FIELDS } from "../../actors/message/index.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { pushAll } from "../../base/collections/long-lists.ts";
@@ -68,7 +68,7 @@ export function checkMessage(
   messageBytesMax: number,
   limit = "limits.messageBytesMax",
 ): void {
-  checkSize(message, messageBytesMax, limit);
+  checkSize(message.content.length, messageBytesMax, limit);
   const findings = messageFindings(message);
   if (findings.length > 0) refuse([...addressFindings(message.receiver), ...findings]);
   checkContent(message);
@@ -78,15 +78,29 @@ type TypedContent = Pick<OutgoingMessage, "content" | "contentType">;
 
 /** Validates a content that is no message's. `limit` names `bytesMax`. */
 export function checkTypedContent(typed: TypedContent, bytesMax: number, limit: string): void {
-  checkSize(typed, bytesMax, limit);
+  checkSize(typed.content.length, bytesMax, limit);
   if (typed.contentType !== "" && !MEDIA_TYPE_PATTERN.test(typed.contentType))
     throw refusal({ at: "content_type", message: "must be a media type" });
   checkContent(typed);
 }
 
-function checkSize({ content }: TypedContent, bytesMax: number, limit: string): void {
-  if (content.length <= bytesMax) return;
-  const text = `The content has ${content.length} bytes; ${limit} is ${bytesMax}.`;
+/** Validates the contents of a run of sends, as `checkMessage` does for one. */
+export function checkContents(
+  contentType: string,
+  bytes: Buffer,
+  sends: readonly RunSend[],
+  messageBytesMax: number,
+): void {
+  const isText = isTextType(contentType);
+  for (const { contentFrom, contentTo } of sends) {
+    checkSize(contentTo - contentFrom, messageBytesMax, "limits.messageBytesMax");
+    if (isText) checkContent({ contentType, content: bytes.subarray(contentFrom, contentTo) });
+  }
+}
+
+function checkSize(bytes: number, bytesMax: number, limit: string): void {
+  if (bytes <= bytesMax) return;
+  const text = `The content has ${bytes} bytes; ${limit} is ${bytesMax}.`;
   throw new CaxtonError("MESSAGE_TOO_LARGE", text);
 }
 
@@ -173,12 +187,14 @@ export function isJsonType(contentType: string): boolean {
   return JSON_TYPE.test(contentType);
 }
 
-function checkContent(message: TypedContent): void {
-  const { contentType, content } = message;
-  const isJson = isJsonType(contentType);
-  if (!isJson && !contentType.startsWith("text/")) return;
+function isTextType(contentType: string): boolean {
+  return contentType.startsWith("text/") || isJsonType(contentType);
+}
+
+function checkContent({ contentType, content }: TypedContent): void {
+  if (!isTextType(contentType)) return;
   if (!isUtf8(content)) throw badContent(contentType, "it is not UTF-8");
-  if (!isJson) return;
+  if (!isJsonType(contentType)) return;
   try {
     JSON.parse(asBuffer(content).toString());
   } catch (error) {

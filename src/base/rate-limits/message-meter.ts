@@ -25,13 +25,13 @@ interface Counts {
 export class MessageMeter {
   readonly #agents = new Map<string, Counts>();
 
-  count(agent: string, outcome: "allowed" | "refused"): void {
+  count(agent: string, outcome: "allowed" | "refused", messages = 1): void {
     let counts = this.#agents.get(agent);
     if (counts === undefined) {
       counts = { allowed: 0, refused: 0, perSecondPeak: 0, earlier: [0] };
       this.#agents.set(agent, counts);
     }
-    counts[outcome]++;
+    counts[outcome] += messages;
   }
 
   /** Called every second. Forgets agents that were deleted. */

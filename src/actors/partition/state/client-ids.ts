@@ -121,7 +121,7 @@ export class ClientIds {
 
   /** Whether a later id of the message's series was accepted. */
   isSuperseded({ place }: Pick<ClientMessage, "place">): boolean {
-    return place !== undefined && place.n < (this.series.entries.get(place.series)?.n ?? 0);
+    return place !== undefined && place.n < (this.series.newest(place)?.n ?? 0);
   }
 
   /** Looks up exactly this key. Unlike `get`, ignores webhook replies, superseded asks, and the erased and unscoped forms of the key. */
@@ -224,7 +224,7 @@ export class ClientIds {
     const before = this.own(key, place);
     if (before !== undefined) this.forget(before);
     this.count(key, 1, ENTRY_BYTES + key.length);
-    const newest = place && this.series.entries.get(place.series);
+    const newest = place && this.series.newest(place);
     if (newest !== undefined && newest.n < place!.n) {
       this.replace(newest, message, nowMs, frame);
     } else
@@ -342,7 +342,7 @@ export class ClientIds {
   }
 
   private readonly forget = (entry: ClientEntry | SeriesEntry): void => {
-    if ("series" in entry) this.series.entries.delete(entry.series);
+    if ("series" in entry) this.series.delete(entry.series);
     else this.entries.delete(entry.key);
     this.uncount(entry);
   };

@@ -56,10 +56,31 @@ export function isSeriesOfReceiver(key: string, { series }: SeriesPlace): boolea
 }
 
 export class SeriesTable {
-  readonly entries = new Map<string, SeriesEntry>();
+  readonly #entries = new Map<string, SeriesEntry>();
+  /** The last look-up. Each message needs several, and V8 is slow to compare a series, which is a slice of its key. */
+  #lastPlace: SeriesPlace | undefined;
+  #lastEntry: SeriesEntry | undefined;
   #windowMs = Infinity;
   /** No entry expires before this time. */
   #expiresFromMs = Infinity;
+
+  get entries(): ReadonlyMap<string, SeriesEntry> {
+    return this.#entries;
+  }
+
+  /** Returns the entry of the newest id of the series. */
+  newest(place: SeriesPlace): SeriesEntry | undefined {
+    if (place !== this.#lastPlace) {
+      this.#lastPlace = place;
+      this.#lastEntry = this.#entries.get(place.series);
+    }
+    return this.#lastEntry;
+  }
+
+  delete(series: string): void {
+    this.#entries.delete(series);
+    this.#lastPlace = undefined;
+  }
 
   setWindow(windowMs: number): void {
     this.#windowMs = windowMs;
@@ -68,7 +89,7 @@ export class SeriesTable {
 
   /** Returns the entry of the message with this key, if it is the newest of its series. */
   find(key: string, place: SeriesPlace | undefined): SeriesEntry | undefined {
-    const newest = place && this.entries.get(place.series);
+    const newest = place && this.newest(place);
     return newest?.n === place?.n && newest?.key === key ? newest : undefined;
   }
 
@@ -86,7 +107,8 @@ export class SeriesTable {
       series,
       n: place.n,
     };
-    this.entries.set(series, entry);
+    this.#entries.set(series, entry);
+    this.#lastPlace = undefined;
     this.#expiresFromMs = Math.min(this.#expiresFromMs, this.#endOf(keptFromMs));
   }
 
@@ -94,7 +116,7 @@ export class SeriesTable {
   expire(nowMs: number, expired: (entry: SeriesEntry) => void): void {
     if (nowMs < this.#expiresFromMs) return;
     this.#expiresFromMs = Infinity;
-    for (const entry of this.entries.values()) {
+    for (const entry of this.#entries.values()) {
       const isPending = entry.wantsReply && entry.outcome === undefined;
       const endMs = this.#endOf(isPending ? nowMs : entry.keptFromMs);
       if (endMs <= nowMs) expired(entry);

@@ -34,8 +34,10 @@ import {
   ASK_TIMEOUT_DEFAULT_MS,
   type AskInput,
   type AskResult,
+  type RunListener,
   type SendInput,
   type SendResult,
+  type SendRun,
   UNNAMED_CLIENT,
 } from "../../contract/messages.ts";
 import type { Control } from "../../partition/control.ts";
@@ -50,6 +52,7 @@ import {
   decodeMessage,
   encodeEnvelope,
 } from "../../message/envelope.ts";
+import { LikeEnvelopes } from "../../message/like-envelopes.ts";
 import { isStub } from "../../message/content-parts.ts";
 import { type PartsLog, readWhole } from "../../log/read-parts.ts";
 import { REPLY_GONE } from "../../partition/state/client-ids.ts";
@@ -67,12 +70,21 @@ interface NamespaceLoad {
   readonly bytesInFlight: (number | undefined)[];
 }
 
-interface Request {
+interface Reservation {
   readonly partition: number;
   /** Index in `bytesInFlight`. */
   readonly lane: number;
   readonly namespace: NamespaceLoad;
   readonly bytes: number;
+}
+
+/** A send of a run. */
+interface RunRequest extends Reservation {
+  readonly listener: RunListener;
+  readonly index: number;
+}
+
+interface Request extends Reservation {
   readonly id: string;
   /** Undefined for a send. */
   readonly timer: NodeJS.Timeout | undefined;
@@ -106,7 +118,7 @@ export interface LocalPartitionsPorts {
 
 export class LocalPartitions implements PartitionCalls {
   private readonly ports: LocalPartitionsPorts;
-  private readonly requests = new Map<number, Request>();
+  private readonly requests = new Map<number, Request | RunRequest>();
   /**
    * Batches by worker. Posting a message to a thread takes longer than handling a small message, so all messages of one turn
    * of the event loop share a post.
@@ -136,6 +148,31 @@ export class LocalPartitions implements PartitionCalls {
 
   send(input: SendInput, ticket?: SendTicket): Promise<SendResult> {
     return this.submit(input, undefined, ticket) as Promise<SendResult>;
+  }
+
+  sendRun({ common, bytes: source, sends }: SendRun, listener: RunListener): void {
+    const { pool, partitions } = this.ports;
+    const waitsForMailbox = common.waitsForMailbox === true;
+    let model: { readonly namespace: NamespaceLoad; readonly envelopes: LikeEnvelopes } | undefined;
+    for (const [index, send] of sends.entries()) {
+      try {
+        if (model === undefined) {
+          const { namespace, envelope } = this.prepare(common);
+          model = { namespace, envelopes: new LikeEnvelopes(envelope, source) };
+        }
+        const { namespace, envelopes } = model;
+        const partition = partitionOf(send.hash, partitions);
+        const worker = pool.workerOf(partition);
+        const bytes = envelopes.lengthOf(send);
+        const lane = this.reserve(partition, worker, namespace, bytes);
+        const requestId = ++this.lastRequestId;
+        this.requests.set(requestId, { partition, lane, namespace, bytes, listener, index });
+        const write = (target: Buffer, at: number): void => envelopes.write(send, target, at);
+        this.batches.openFor(worker).addSend(partition, requestId, waitsForMailbox, bytes, write);
+      } catch (error) {
+        listener.failed(index, error);
+      }
+    }
   }
 
   ask(input: AskInput): Promise<AskResult> {
@@ -333,27 +370,46 @@ export class LocalPartitions implements PartitionCalls {
       const worker = this.ports.pool.workerOf(partition);
       this.ports.pool.post(worker, { kind: "forget", partition, requestId });
       const waited = String(timeoutMs);
-      this.take(requestId)?.reject(
-        new CaxtonError("ASK_TIMEOUT", `No reply to message ${id} came within ${waited} ms.`),
-      );
+      const text = `No reply to message ${id} came within ${waited} ms.`;
+      this.fail(requestId, new CaxtonError("ASK_TIMEOUT", text));
     }, timeoutMs);
     return timer;
   }
 
-  private take(requestId: number): Request | undefined {
+  private take(requestId: number): Request | RunRequest | undefined {
     const request = this.requests.get(requestId);
     if (request === undefined) return undefined;
     this.requests.delete(requestId);
-    clearTimeout(request.timer);
+    if ("timer" in request) clearTimeout(request.timer);
     this.bytesInFlight[request.lane]! -= request.bytes;
     request.namespace.bytesInFlight[request.lane]! -= request.bytes;
     return request;
   }
 
+  private fail(requestId: number, error: CaxtonError): void {
+    const request = this.take(requestId);
+    if (request !== undefined && "listener" in request)
+      request.listener.failed(request.index, error);
+    else request?.reject(error);
+  }
+
   results(message: ClientResults): void {
     for (const result of unpackResults(message)) {
+      if (result.kind === "refused" || result.kind === "failure") {
+        this.fail(result.requestId, errorOf(result));
+        continue;
+      }
       const request = this.take(result.requestId);
-      if (request !== undefined) this.finish(request, result);
+      if (request === undefined) continue;
+      if ("listener" in request) {
+        this.accepted++;
+        request.listener.accepted(
+          request.index,
+          result.duplicate,
+          request.partition,
+          result.frame!,
+        );
+      } else this.finish(request, result);
     }
   }
 
@@ -403,20 +459,16 @@ export class LocalPartitions implements PartitionCalls {
         });
         return;
       case "refused":
-        reject(refusalError(result.code, result.reason));
+      case "failure":
+        reject(errorOf(result));
         return;
-      case "failure": {
-        const code = Object.hasOwn(ERRORS, result.code) ? result.code : "AGENT_FAILED";
-        reject(new CaxtonError(code as ErrorCode, result.reason, { isAfterEffect: true }));
-        return;
-      }
     }
   }
 
   /** Fails the requests in flight to `partitions`, or all requests in flight if `partitions` is undefined. */
   failAll(error: CaxtonError, partitions?: ReadonlySet<number>): void {
     for (const [requestId, { partition }] of this.requests) {
-      if (partitions?.has(partition) !== false) this.take(requestId)?.reject(error);
+      if (partitions?.has(partition) !== false) this.fail(requestId, error);
     }
   }
 }
@@ -425,6 +477,16 @@ export class LocalPartitions implements PartitionCalls {
 function correlationOf(eventToken: string): bigint {
   const ask = askOf(eventToken);
   return Number.isSafeInteger(ask) && ask > 0 ? BigInt(ask) : 0n;
+}
+
+function errorOf({
+  kind,
+  code,
+  reason,
+}: ClientResult & { kind: "refused" | "failure" }): CaxtonError {
+  if (kind === "refused") return refusalError(code as ErrorCode, reason);
+  const known = Object.hasOwn(ERRORS, code) ? (code as ErrorCode) : "AGENT_FAILED";
+  return new CaxtonError(known, reason, { isAfterEffect: true });
 }
 
 function refusalError(code: ErrorCode, reason: string): CaxtonError {

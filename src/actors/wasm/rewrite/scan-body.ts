@@ -50,7 +50,12 @@ export type Edit =
   | { readonly kind: "loop"; readonly at: number; readonly end: number; readonly segment: number }
   | { readonly kind: "return"; readonly at: number; readonly end: number; readonly label: number }
   /** Only in an interpreter. An indirect call has no `callee`. */
-  | { readonly kind: "call"; readonly at: number; readonly end: number; readonly callee?: number }
+  | {
+      readonly kind: "call";
+      readonly at: number;
+      readonly end: number;
+      readonly callee: number | undefined;
+    }
   | { readonly kind: "meter-bytes"; readonly at: number; readonly end: number }
   | { readonly kind: "meter-elements"; readonly at: number; readonly end: number }
   | {

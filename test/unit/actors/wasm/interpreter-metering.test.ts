@@ -3,14 +3,22 @@ import { readQuickJs, withoutTracing } from "../../../../src/actors/wasm/index.t
 import { UNCOUNTED_DEPTH_MAX } from "../../../../src/actors/wasm/rewrite/bounds.ts";
 import { tryRewriteModule } from "../../../../src/actors/wasm/rewrite/rewriter.ts";
 import { LIMITS as USUAL, resultOf, startRewritten } from "../../../support/rewritten.ts";
-import { call, i32, local, ModuleBuilder, OPS, VOID } from "../../../support/wasm-builder.ts";
+import {
+  call,
+  type Code,
+  i32,
+  local,
+  ModuleBuilder,
+  OPS,
+  VOID,
+} from "../../../support/wasm-builder.ts";
 
 const LIMITS = { ...USUAL, callDepthMax: 48 };
 const FUEL = 1_000_000n;
 const TRAP = { kind: "trap", message: "unreachable" };
 
 /** Starts an interpreter whose functions take a number. Function 0 is exported, and the last one is the main loop. */
-function interpreterOf(bodies, mainLoop = []) {
+function interpreterOf(bodies: Code[], mainLoop: Code = []) {
   const builder = new ModuleBuilder();
   builder.memory(1);
   builder.table(1);
@@ -20,15 +28,15 @@ function interpreterOf(bodies, mainLoop = []) {
     builder.function({ params: ["i32"], body, ...(i === 0 && { exported: "f" }) });
   builder.elements(0, [0]);
   const options = { exports: ["f"], marksWrites: false };
-  const running = startRewritten(tryRewriteModule(builder.build(), LIMITS, options).module);
+  const running = startRewritten(tryRewriteModule(builder.build(), LIMITS, options).module!);
   running.begin(FUEL);
   return running;
 }
 
-const on = (callee) => [...local.get(0), ...call(callee)];
+const on = (callee: number) => [...local.get(0), ...call(callee)];
 const ON_THROUGH_TABLE = [...local.get(0), ...i32(0), 0x11, 0, 0];
 /** Calls a function with one less, unless the argument is 0. */
-const down = (callee) => [
+const down = (callee: number) => [
   ...[...local.get(0), 0x04, VOID],
   ...[...local.get(0), ...i32(1), ...OPS.sub, ...call(callee), 0x0b],
 ];

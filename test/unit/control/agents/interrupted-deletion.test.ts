@@ -12,6 +12,7 @@ test("a new agent does not get the actors of an agent whose deletion was interru
   const { kernel, host } = await start(({ own }) => ({
     calls: {
       send: (input) => own.send(input),
+      sendRun: (run, listener) => own.sendRun(run, listener),
       ask: (input) => own.ask(input),
       query: (query) => own.query(query),
       deliver: (message) => own.deliver(message),
