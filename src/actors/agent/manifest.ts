@@ -111,7 +111,7 @@ export interface SupervisionGroup {
 const CALL_DEPTH_MAX = 1000;
 /**
  * Default limit for the depth of nested calls in TypeScript agents. The interpreter makes several calls for each call
- * in the program, and all of them count.
+ * in the program, and some of them count.
  */
 export const SCRIPT_CALL_DEPTH_MAX = 10_000;
 

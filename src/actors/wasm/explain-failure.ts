@@ -30,7 +30,7 @@ export function requireGuestFailure(thrown: unknown, memory: GuestMemory | undef
 }
 
 /** Checks the error's message, because V8 gives a stack overflow no class or code of its own. */
-function isStackOverflow(thrown: unknown): boolean {
+export function isStackOverflow(thrown: unknown): boolean {
   return thrown instanceof RangeError && /call stack/.test(thrown.message);
 }
 

@@ -6,7 +6,7 @@
 export { COMPONENT_ABI } from "./component/component-abi.ts";
 export { unwrapComponent } from "./component/unwrap-component.ts";
 export { OPTIONAL_FUNCTIONS } from "./component/world.ts";
-export { explainFailure, requireGuestFailure } from "./explain-failure.ts";
+export { explainFailure, isStackOverflow, requireGuestFailure } from "./explain-failure.ts";
 export { GUEST_ADAPTERS, mapTrace } from "./guest-adapters.ts";
 export { withoutNumber } from "./heap/program-outline.ts";
 export { CORE_ABI, MEMORY_EXPORT, type ModuleAbi, OPTIONAL_EXPORTS } from "./host/abi-exports.ts";

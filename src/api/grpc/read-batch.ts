@@ -5,7 +5,6 @@
  * The generated code decodes the first send of a run, and every call that is encoded in an unusual way. So a run only saves time,
  * and means what its calls would mean.
  */
-import { BinaryReader } from "@bufbuild/protobuf/wire";
 import { hashAddress, MESSAGE_ID_BYTES_MAX } from "../../actors/message/index.ts";
 import { SMALL_MESSAGE_BYTES_MAX } from "../../base/config/limit-bounds.ts";
 import { ExchangeMessagesRequest, MessageCall } from "../../gen/caxton/v1/message.ts";
@@ -46,13 +45,15 @@ export function readBatch(bytes: Buffer): BatchRequest {
     at = reader.at;
     const send = sendAt(reader, from, at);
     if (send !== undefined && run !== undefined && isLike(bytes, run.sends[0]!, send)) {
-      if (run.sends.push(send) === 2) parts[parts.length - 1] = run;
-      continue;
+      if (run.sends.length > 1 || isCanonical(run)) {
+        run.sends.push(send);
+        parts[parts.length - 1] = run;
+        continue;
+      }
     }
     const first = MessageCall.decode(bytes.subarray(from, at));
     parts.push(first);
-    const beginsRun = send !== undefined && !first.ask && !repeatsFields(bytes, send);
-    run = beginsRun ? { first, bytes, sends: [send] } : undefined;
+    run = send === undefined || first.ask ? undefined : { first, bytes, sends: [send] };
   }
   return { parts, calls };
 }
@@ -149,20 +150,11 @@ function isSame(bytes: Buffer, aFrom: number, aTo: number, bFrom: number, bTo: n
   return true;
 }
 
-/** Whether a field that `sendAt` reads comes later, where it would replace the one that was read. */
-function repeatsFields(bytes: Buffer, { contentTo, messageTo, to }: Send): boolean {
-  return (
-    hasFieldUpTo(MESSAGE.content, bytes.subarray(contentTo, messageTo)) ||
-    hasFieldUpTo(CALL.message, bytes.subarray(messageTo, to))
-  );
-}
-
-function hasFieldUpTo(tag: number, fields: Uint8Array): boolean {
-  if (fields.length === 0) return false;
-  for (const reader = new BinaryReader(fields); reader.pos < reader.len;) {
-    const [field, type] = reader.tag();
-    if (field <= tag >>> 3) return true;
-    reader.skip(type, field);
-  }
-  return false;
+/**
+ * Whether the decoder has read the same fields as `sendAt`. Otherwise a field could hide a second receiver, and a run would be
+ * authorized for one agent and go to another.
+ */
+function isCanonical({ first, bytes, sends }: CallRun): boolean {
+  const { from, to } = sends[0]!;
+  return bytes.subarray(from, to).equals(MessageCall.encode(first).finish());
 }

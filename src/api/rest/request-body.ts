@@ -117,7 +117,7 @@ export function receive(
       body.end();
       // Every request closes after its end, and making the error would cost more than reading a small body.
       request.off("close", cut);
-      resolve(Buffer.concat(chunks));
+      resolve(Buffer.concat(chunks.splice(0)));
     });
     request.on("error", cut);
     request.on("close", cut);

@@ -3,7 +3,7 @@
  *
  * 1. If the sends could have different outcomes before they reach the kernel, or if each must leave a record, they become ordinary calls.
  * 2. A send that fails, or whose caller's rights have changed meanwhile, ends as an ordinary call.
- * 3. The run lets go of its request, whose other calls may be large.
+ * 3. The answers need only copies of the receivers and ids, so they keep no request, whose other calls may be large.
  */
 import type { RunListener, RunSend, SendInput } from "../../actors/contract/index.ts";
 import { MessageCall } from "../../gen/caxton/v1/message.ts";

@@ -41,7 +41,8 @@ export function newSpanId(): string {
   return randomText(SPAN_ID_BYTES, "hex");
 }
 
-const TRACEPARENT = /^(?!ff)[0-9a-f]{2}-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})(-.*)?$/;
+/** Later versions may add fields. Their length is limited, because the header becomes part of each message. */
+const TRACEPARENT = /^(?!ff)[0-9a-f]{2}-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})(-.{0,456})?$/;
 const SAMPLED = 1;
 
 /** Parses a `traceparent` header. Returns undefined if it is malformed. */

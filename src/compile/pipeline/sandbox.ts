@@ -13,6 +13,7 @@ import {
   START_FUEL,
   WasmInstance,
   withStrictGrowth,
+  isStackOverflow,
 } from "../../actors/wasm/index.ts";
 import { sandboxHost, type SandboxHost } from "./sandbox-imports.ts";
 import { PAGE_BYTES } from "../../base/quantities/units.ts";
@@ -222,7 +223,7 @@ class Sandbox {
         lacks: "fuel",
       };
     }
-    if (instance !== undefined && instance.depth() > request.callDepthMax) {
+    if (isStackOverflow(error) || (instance?.depth() ?? 0) > request.callDepthMax) {
       return {
         reason: `it nested more calls than limits.callDepthMax (${request.callDepthMax})`,
         hint: "Recurse less, or raise limits.callDepthMax in the manifest.",

@@ -419,18 +419,11 @@ export class LocalPartitions implements PartitionCalls {
   ): Promise<void> {
     try {
       const envelope = await readWhole(this.ports.log, request.partition, result.envelope);
-      this.finish(
-        request,
-        envelope ? { ...result, envelope } : { ...result, kind: "failure", ...REPLY_GONE },
-      );
+      if (envelope === undefined) request.reject(errorOf({ kind: "failure", ...REPLY_GONE }));
+      else this.finish(request, { ...result, envelope });
     } catch (error) {
       if (hasCode(error, "STORAGE_CORRUPT")) {
-        this.finish(request, {
-          ...result,
-          kind: "failure",
-          code: error.code,
-          reason: error.message,
-        });
+        request.reject(errorOf({ kind: "failure", code: error.code, reason: error.message }));
       } else {
         // The caller retries the ask with its id, and gets the reply then.
         request.reject(unavailable(request.partition));
@@ -438,7 +431,7 @@ export class LocalPartitions implements PartitionCalls {
     }
   }
 
-  private finish(request: Request, result: ClientResult): void {
+  private finish(request: Request, result: ClientResult & { kind: "accepted" | "reply" }): void {
     const { id, partition, timer, resolve, reject } = request;
     switch (result.kind) {
       case "accepted":
@@ -458,10 +451,6 @@ export class LocalPartitions implements PartitionCalls {
           ...(result.frame !== undefined && { replyFrame: result.frame }),
         });
         return;
-      case "refused":
-      case "failure":
-        reject(errorOf(result));
-        return;
     }
   }
 
@@ -479,11 +468,7 @@ function correlationOf(eventToken: string): bigint {
   return Number.isSafeInteger(ask) && ask > 0 ? BigInt(ask) : 0n;
 }
 
-function errorOf({
-  kind,
-  code,
-  reason,
-}: ClientResult & { kind: "refused" | "failure" }): CaxtonError {
+function errorOf({ kind, code, reason }: Record<"kind" | "code" | "reason", string>): CaxtonError {
   if (kind === "refused") return refusalError(code as ErrorCode, reason);
   const known = Object.hasOwn(ERRORS, code) ? (code as ErrorCode) : "AGENT_FAILED";
   return new CaxtonError(known, reason, { isAfterEffect: true });

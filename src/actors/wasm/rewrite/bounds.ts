@@ -39,6 +39,7 @@ export const UNCOUNTED_DEPTH_MAX = 24;
 /**
  * Stack size of threads that run agents (`resourceLimits.stackSizeMb`). In all measurements, one unit of call depth
  * used at most 430 bytes of stack, both before and after V8 had optimised the code. So a call depth of 10,000 fits,
- * even with UNCOUNTED_DEPTH_MAX for each unit. The system allocates only the pages that are used.
+ * even with UNCOUNTED_DEPTH_MAX and an interpreter's main loop for each unit. The system allocates only the pages that are used.
+ * A build process has only the stack of its main thread, and refuses a top level that overflows it.
  */
 export const GUEST_STACK_MEGABYTES = 128;

@@ -7,7 +7,7 @@ import type { BodyScan, Edit } from "./scan-body.ts";
 import { markedStore, STORE_LOCALS } from "./write-marks.ts";
 
 /**
- * Maximum fuel that is charged at the beginning of a function or loop. Charging its whole cost would be too much, because a turn may run only
+ * Maximum fuel that is charged at the beginning of a loop, or of an upload's function. Charging its whole cost would be too much, because a turn may run only
  * a few of its instructions, as in an interpreter's main loop. The rest of the cost is charged along the path that the turn takes.
  */
 const SEGMENT_COST_MAX = 32;
@@ -16,7 +16,7 @@ const SEGMENT_COST_MAX = 32;
 const COUNTED_CALL_COST = 8;
 
 /**
- * A call adds 1 to the call depth, and 1 more for every SLOTS_PER_DEPTH parameters, locals and operands of the called function.
+ * A frame that counts adds 1 to the call depth, and 1 more for every SLOTS_PER_DEPTH parameters, locals and operands of its function.
  * The call depth thus grows with the size of the stack frames, so its limit keeps deep recursion from overflowing the thread's stack.
  */
 const SLOTS_PER_DEPTH = 32;

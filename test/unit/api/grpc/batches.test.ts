@@ -77,7 +77,10 @@ test("joins no sends whose receiver a later field replaces", () => {
   const other = field(0x0a, Buffer.from("c/d/e"));
   const inMessage = (key: string) => field(0x0a, field(0x12, own(key), other));
   const inCall = (key: string) => field(0x0a, field(0x12, own(key)), field(0x12, other));
-  for (const call of [inMessage, inCall])
+  // The decoder ends a header at a zero byte, and takes the rest for fields of the message.
+  const header = field(0x62, field(0x0a, Buffer.from("h")), Buffer.from([0]), other);
+  const inHeader = (key: string) => field(0x0a, field(0x12, own(key), header));
+  for (const call of [inMessage, inCall, inHeader])
     expect(sizesOf(Buffer.concat([call("x"), call("y")]))).toEqual([1, 1]);
 });
 
