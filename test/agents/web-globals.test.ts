@@ -154,6 +154,8 @@ const EXPRESSIONS = {
   searching: [
     String.raw`[/"b"\s*:/, /"c"/, /x|b/, /x?b/, /x{0}b/, /B/i, /a(x|")b/, /x[(]|b/, /x\(|b/, /x[|]b/, /b$/m, /a(?<=^a)/, /-\u{1F600}/u].map((e) =>
       [0, 8190, 8191, 8192, 20000].flatMap((n) => ["a", '"'].map((fill) => +e.test(fill.repeat(n) + '"b" : b\n-😀' + "z".repeat(9000)))).join(""))`,
+    String.raw`[/"(?:_|\\u005[fF])p/, /"(?:_|)p/, /"(?:_|x)?p/, /"(?:[_x]|y)p/, /"(?:"|_)p/, /"(?:x|y)|p/].map((e) =>
+      [0, 300, 8191, 8192].flatMap((n) => ['"_p', '"p', '"""p', '"\\u005Fp', '"_"_p', '"_'].map((end) => +e.test("a".repeat(n) + end + "z".repeat(300)))).join(""))`,
     "[/b/g, /b/y].map((e) => [e.test('a'.repeat(9000) + 'b'), e.lastIndex])",
     "Object.assign(/b/, { exec: () => [] }).test('a'.repeat(9000))",
     "[/a(b)/.test('-'.repeat(9000) + 'ab'), RegExp.$1, /1/.test(1), RegExp.prototype.test.name]",

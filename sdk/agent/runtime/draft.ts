@@ -118,7 +118,7 @@ function withOptions(draft: Draft, options: MessageOptions): Draft {
   return { codes, content: draft.content, extensions: encoded(extensions) };
 }
 
-function add(extensions: Extensions, tag: number, value: string | undefined): void {
+function add(extensions: Extensions, tag: number, value: unknown): void {
   if (value !== undefined)
     extensions.push(tag, String(wellFormed(value, "a header or field of the message")));
 }

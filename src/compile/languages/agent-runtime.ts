@@ -6,7 +6,7 @@ import { readFile } from "node:fs/promises";
 import { join, posix } from "node:path";
 import { parse, type Program } from "acorn";
 import type { Plugin } from "esbuild";
-import { asset, packageFile } from "../../base/assets.ts";
+import { asset } from "../../base/assets.ts";
 import { RUNTIME_VARIABLE, runBundler, VECTORS_MODULE } from "../../base/bundling/bundling.ts";
 import { wrapAwaits, WRAPPERS } from "./awaits.ts";
 import { cleanupsIn, needsShields, shieldCleanups } from "./cleanups.ts";
@@ -27,8 +27,6 @@ export interface LinkedProgram {
 }
 
 const FOLDER = asset("sdk/agent/runtime");
-/** Prefix for the names of the npm modules in the runtime. Their real paths would make the program's text depend on where Caxton is installed. */
-const PACKAGE = "node_modules/";
 const SOURCE_MAP = /\n\/\/# sourceMappingURL=data:application\/json;base64,([\w+/=]+)\s*$/;
 
 /** Cache of bundled runtimes, by entry source and locales. Most agents use the same few web globals. */
@@ -97,7 +95,7 @@ function readSourceMap(base64: string): MapOfBundle {
 /** `hasOwners` is true if the program uses shields, or globals such as `fetch`, for which the runtime must track the handler that is running. */
 function runtimeFor(code: string, files: readonly string[], hasOwners: boolean): Promise<string> {
   const globals = files.map((file) => `import "${file}";`);
-  // Loads owners.ts first, because it replaces `Promise.prototype.then`. If the streams package loaded earlier, it would keep using the original.
+  // Loads owners.ts first, because it replaces `Promise.prototype.then`. The streams would otherwise take that for a replacement by the program.
   if (hasOwners) globals.unshift('export * from "caxton:owners.ts";');
   if (code.includes(VECTORS_MODULE)) globals.push('export * as vectors from "caxton:vectors.ts";');
   const entry = `export * from "caxton:index.ts"; export { digest, hmac } from "caxton:digest.ts"; export { serve } from "caxton:serve.ts"; export { program } from "caxton:variables/program.ts"; ${globals.join(" ")}`;
@@ -130,19 +128,13 @@ function runtimeFiles(made: Readonly<Record<string, () => string | Promise<strin
       build.onResolve({ filter: /.*/ }, ({ path, importer }) => ({
         path: path.startsWith("caxton:")
           ? path.slice("caxton:".length)
-          : path.startsWith(".")
-            ? posix.join(posix.dirname(importer), path)
-            : PACKAGE + path,
+          : posix.join(posix.dirname(importer), path),
         namespace: "caxton",
       }));
       build.onLoad({ filter: /.*/, namespace: "caxton" }, async ({ path }) => ({
-        contents: await (made[path]?.() ?? readFile(fileOf(path), "utf8")),
+        contents: await (made[path]?.() ?? readFile(join(FOLDER, path), "utf8")),
         loader: "ts",
       }));
     },
   };
-}
-
-function fileOf(path: string): string {
-  return path.startsWith(PACKAGE) ? packageFile(path.slice(PACKAGE.length)) : join(FOLDER, path);
 }

@@ -90,16 +90,26 @@ export class ByteReadable extends Readable {
   /** Throws if the buffer can't be taken over. `min` counts elements. */
   readInto(view: View, min: number, waiter: Waiter<ReadResult>): void {
     this.isDisturbed = true;
-    if (this.state === "errored") return waiter.reject(this.error);
+    if (this.state === "errored") {
+      waiter.reject(this.error);
+      return;
+    }
     const fill = fillOf(view, min);
     if (this.fills.length === 0) {
-      if (this.state === "closed") return waiter.resolve({ value: viewOf(fill), done: true });
+      if (this.state === "closed") {
+        waiter.resolve({ value: viewOf(fill), done: true });
+        return;
+      }
       if (this.copyInto(fill)) {
         const value = viewOf(fill);
         this.refill();
-        return waiter.resolve({ value, done: false });
+        waiter.resolve({ value, done: false });
+        return;
       }
-      if (this.isClosing) return waiter.reject(this.failIncomplete());
+      if (this.isClosing) {
+        waiter.reject(this.failIncomplete());
+        return;
+      }
     }
     this.isByob = true;
     this.fills.push(fill);

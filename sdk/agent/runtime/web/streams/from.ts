@@ -57,7 +57,7 @@ class IteratorSource {
       else if (readable.isOpen) readable.enqueue(chunk);
     };
     // The values of a synchronous iterator may be promises. If one rejects, the iterator is closed, as `for await` does.
-    return resolved(value).then(add, (error): never => {
+    return resolved(value).then(add, (error: unknown): never => {
       if (!done) attempt(Reflect.get(this, "cancel"), this).catch(ignore);
       throw error;
     });

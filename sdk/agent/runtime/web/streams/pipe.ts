@@ -88,7 +88,10 @@ export class Pipe extends Task implements Lock, Waiter<ReadResult> {
     }
     this.findEnd();
     // A stream that has ended already ends the other one at once.
-    if (this.ending !== undefined && signal?.aborted !== true) return this.act(this.ending);
+    if (this.ending !== undefined && signal?.aborted !== true) {
+      this.act(this.ending);
+      return;
+    }
     this.pause();
     this.changed(false);
   }
@@ -109,7 +112,10 @@ export class Pipe extends Task implements Lock, Waiter<ReadResult> {
     const target = this.target;
     const wasOutlet = source.outlet !== undefined;
     source.outlet = undefined;
-    if (nesting >= NESTING_MAX) return this.postpone(chunk);
+    if (nesting >= NESTING_MAX) {
+      this.postpone(chunk);
+      return;
+    }
     this.hasWritten = true;
     nesting++;
     let isIdle: boolean;

@@ -71,7 +71,7 @@ export class ReadableStream {
     if (type === undefined) {
       readable = new Readable(source, highWaterMarkOf(strategy, 1), strategy.size);
       source.controller = helperOf(ReadableStreamDefaultController, readable);
-    } else if (`${type as string}` !== "bytes" || optional.bytes === undefined)
+    } else if (textOf(type) !== "bytes" || optional.bytes === undefined)
       throw new TypeError('The type of a stream must be "bytes", and the program must name it');
     else readable = optional.bytes.create(source, strategy, chunkBytes);
     this[READABLE] = readable;
@@ -98,7 +98,7 @@ export class ReadableStream {
   getReader(options?: unknown): object {
     const { mode } = optionsOf(options);
     if (mode === undefined) return new ReadableStreamDefaultReader(this);
-    if (`${mode as string}` !== "byob" || optional.bytes === undefined)
+    if (textOf(mode) !== "byob" || optional.bytes === undefined)
       throw new TypeError('The mode of a reader must be "byob", which needs a byte stream');
     return optional.bytes.reader(this);
   }
@@ -132,6 +132,9 @@ export class ReadableStream {
     return iteratorOf(this[READABLE], Boolean(optionsOf(options).preventCancel));
   }
 }
+
+/** Converts the value of an option, which may be an object with `toString`. */
+const textOf: (value: unknown) => string = String;
 
 export function streamOver(readable: Readable): ReadableStream {
   const stream = Object.create(ReadableStream.prototype) as ReadableStream;

@@ -137,7 +137,7 @@ class Iteration implements Lock, Waiter<ReadResult> {
       this.release();
       void cancelled.then(
         () => this.resolve(end),
-        (error) => this.reject(error),
+        (error: unknown) => this.reject(error),
       );
     }
   }

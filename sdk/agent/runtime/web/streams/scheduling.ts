@@ -28,7 +28,6 @@ export interface Lock {
 /** Tasks that one job runs. An endless pipe must leave room for the job that stops it. */
 const JOB_TASKS_MAX = 64;
 
-const NativePromise = Promise;
 const PROMISES = Promise.prototype as { readonly then: unknown };
 const call = Reflect.get(Function.prototype, "call") as Callback;
 /** The method before the program's own code has run. */
@@ -40,11 +39,11 @@ export const invoke = call.bind(call as never) as (
   self: unknown,
   ...args: unknown[]
 ) => unknown;
-export const resolved = Promise.resolve.bind(NativePromise) as <T>(value?: T) => Promise<T>;
-export const rejected = Promise.reject.bind(NativePromise) as (error: unknown) => Promise<never>;
-export const withResolvers = Promise.withResolvers.bind(NativePromise) as <
-  T = undefined,
->() => PromiseWithResolvers<T>;
+export const resolved: <T = undefined>(value?: T) => Promise<Awaited<T>> =
+  Promise.resolve.bind(Promise);
+export const rejected: (error: unknown) => Promise<never> = Promise.reject.bind(Promise);
+export const withResolvers: <T = undefined>() => PromiseWithResolvers<T> =
+  Promise.withResolvers.bind(Promise);
 export const ignore = (): undefined => undefined;
 
 const RESOLVED = resolved();
@@ -123,7 +122,10 @@ export abstract class Task {
   resume(): void {
     const wake = this.wake;
     this.wake = undefined;
-    if (wake !== undefined) return wake(undefined);
+    if (wake !== undefined) {
+      wake(undefined);
+      return;
+    }
     tasks.push(this);
     if (hasJob) return;
     hasJob = true;

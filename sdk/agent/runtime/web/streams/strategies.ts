@@ -1,6 +1,5 @@
-/** The two queuing strategies of the standard. */
+/** The two queuing strategies of the standard. Their fields have stored names: an upgrade carries the objects of earlier releases by them. */
 import { optionsOf, publish } from "./interfaces.ts";
-import { STATE } from "./keys.ts";
 
 // The standard names both functions `size`.
 const BY_COUNT = { size: (): number => 1 };
@@ -13,14 +12,14 @@ function highWaterMarkIn(options: unknown): number {
 }
 
 export class CountQueuingStrategy {
-  declare readonly [STATE]: number;
+  readonly _countQueuingStrategyHighWaterMark: number;
 
   constructor(options: unknown) {
-    this[STATE] = highWaterMarkIn(options);
+    this._countQueuingStrategyHighWaterMark = highWaterMarkIn(options);
   }
 
   get highWaterMark(): number {
-    return this[STATE];
+    return this._countQueuingStrategyHighWaterMark;
   }
 
   get size(): () => number {
@@ -29,14 +28,14 @@ export class CountQueuingStrategy {
 }
 
 export class ByteLengthQueuingStrategy {
-  declare readonly [STATE]: number;
+  readonly _byteLengthQueuingStrategyHighWaterMark: number;
 
   constructor(options: unknown) {
-    this[STATE] = highWaterMarkIn(options);
+    this._byteLengthQueuingStrategyHighWaterMark = highWaterMarkIn(options);
   }
 
   get highWaterMark(): number {
-    return this[STATE];
+    return this._byteLengthQueuingStrategyHighWaterMark;
   }
 
   get size(): (chunk: ArrayBufferView) => number {

@@ -69,9 +69,13 @@ export class Tee implements Lock, Waiter<ReadResult> {
     later(() => {
       this.wanting = undefined;
       this.distribute(value);
-      this.isReading = false;
-      if (this.wanting !== undefined) this.pull(this.wanting);
+      this.readOn();
     });
+  }
+
+  readOn(): void {
+    this.isReading = false;
+    if (this.wanting !== undefined) this.pull(this.wanting);
   }
 
   reject(): void {

@@ -86,7 +86,10 @@ class Transform extends Task implements Sink, Source, Waiter {
     if (transformer === undefined) return this.ended!.then(() => rejected(this.writable.error));
     let result: unknown;
     try {
-      if (transformer.transform === undefined) return this.enqueue(chunk);
+      if (transformer.transform === undefined) {
+        this.enqueue(chunk);
+        return undefined;
+      }
       result = invoke(transformer.transform, transformer.self, chunk, this.controller);
     } catch (error) {
       result = rejected(error);
@@ -108,7 +111,10 @@ class Transform extends Task implements Sink, Source, Waiter {
 
   enqueue(chunk: unknown): void {
     const readable = this.readable;
-    if (readable.outlet !== undefined) return readable.outlet.write(chunk);
+    if (readable.outlet !== undefined) {
+      readable.outlet.write(chunk);
+      return;
+    }
     readable.requireOpen();
     try {
       if (!readable.enqueue(chunk)) this.hasBackpressure = true;
@@ -174,7 +180,7 @@ class Transform extends Task implements Sink, Source, Waiter {
     const result = attempt(transformer?.[method], transformer?.self, argument);
     this.transformer = undefined;
     resolve(
-      result.then(done, (error): never => {
+      result.then(done, (error: unknown): never => {
         failed(error);
         throw error;
       }),

@@ -159,14 +159,20 @@ export class Writable implements Waiter {
 
   /** Called when the call in flight has finished. Begins the next one. */
   resolve(): void {
-    if (this.inFlight === "close") return this.finish();
+    if (this.inFlight === "close") {
+      this.finish();
+      return;
+    }
     for (;;) {
       this.writeWaiter?.resolve(undefined);
       this.inFlight = this.writeWaiter = undefined;
       // Rounding errors could make the sum negative.
       this.total = this.total > this.writeSize ? this.total - this.writeSize : 0;
       this.lock?.changed(false);
-      if (this.state !== "writable") return this.finishErroring();
+      if (this.state !== "writable") {
+        this.finishErroring();
+        return;
+      }
       if (this.writes.length === 0) break;
       const { chunk, size, waiter } = this.writes.shift();
       if (!this.begin(chunk, size, waiter)) return;

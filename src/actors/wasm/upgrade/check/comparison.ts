@@ -34,6 +34,7 @@ import { type ListHeads, listHeadsOf } from "./list-heads.ts";
 import type { LostNames } from "./lost-names.ts";
 import { type Place, placeIn, wayTo } from "./place.ts";
 import { SetOrder } from "./set-order.ts";
+import { hasOnlyStarted } from "./stream-starts.ts";
 
 export interface Difference {
   readonly place: Place;
@@ -130,6 +131,7 @@ export class Comparison {
       if (isReplaced) this.#compareValues(place, was, now, arrived);
       else if (!this.#findings.isMigratedElsewhere(place, now as number)) {
         const contents = { was: initial.read(was as number), now: old.read(now as number) };
+        if (arrived === undefined && hasOnlyStarted(contents.was, contents.now)) continue;
         const content = typeof arrived === "number" ? next.read(arrived) : NOTHING;
         this.#compareContents({ place, ...contents, arrived: content }, true);
       }

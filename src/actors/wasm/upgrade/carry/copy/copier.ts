@@ -60,6 +60,11 @@ export interface CopierParts {
 /** Limits the recursion that creates prototypes and the targets of proxies and bound functions. A longer chain of these means that the memory is damaged. */
 const NESTING_MAX = 500;
 
+/** The file with the streams of earlier runtimes. Their objects have nothing in common with today's. */
+const POLYFILL_FILE = "caxton:node_modules/web-streams-polyfill";
+const POLYFILL_PART =
+  "part of a stream of an earlier Caxton release, which can't be carried. Remove the stream in a migration, or drop its variable";
+
 export class Copier {
   /** Maps old objects to their values in the new memory, usually copies. Omits an object if its new value differs from one reference to another. */
   readonly made = new Map<Ref, Word>();
@@ -256,6 +261,9 @@ export class Copier {
       actor.field(maker, "prototype") === ref &&
       writes.numberOf(maker) !== undefined
     ) {
+      const bytecode = actor.bytecodeOf(maker);
+      if (bytecode !== 0 && actor.scopes.codeOf(bytecode).file?.path === POLYFILL_FILE)
+        return this.#note(ref, losses.ofValue(place, POLYFILL_PART));
       const base = this.prototype(actor.prototypeOf(ref), place);
       if (names.isDropped(name)) return base;
       return (
