@@ -118,9 +118,11 @@ function withOptions(draft: Draft, options: MessageOptions): Draft {
   return { codes, content: draft.content, extensions: encoded(extensions) };
 }
 
-function add(extensions: Extensions, tag: number, value: unknown): void {
-  if (value !== undefined)
-    extensions.push(tag, String(wellFormed(value, "a header or field of the message")));
+function add(extensions: Extensions, tag: number, value: string | undefined): void {
+  if (value === undefined) return;
+  // Programs in JavaScript may pass any value.
+  const given: unknown = value;
+  extensions.push(tag, wellFormed(String(given), "a header or field of the message"));
 }
 
 const RECEIVED_COOKIES_MAX = 256;

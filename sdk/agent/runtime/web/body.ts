@@ -70,10 +70,10 @@ export class Body {
   }
 
   get bodyUsed(): boolean {
-    const stream = (this.#stream ?? this.#content) as
-      | { locked?: boolean; [READABLE]?: Readable }
-      | undefined;
-    return this.#isUsed || stream?.locked === true || stream?.[READABLE]?.isDisturbed === true;
+    const content = this.#stream ?? this.#content;
+    if (this.#isUsed || content === undefined) return this.#isUsed;
+    const stream = content as { locked?: boolean; [READABLE]?: Readable };
+    return stream.locked === true || stream[READABLE]?.isDisturbed === true;
   }
 
   /** Reads the content. A body that is still arriving comes in parts. */

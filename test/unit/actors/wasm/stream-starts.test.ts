@@ -4,8 +4,8 @@ import {
   type Content,
   RUNTIME,
   type Value,
-} from "../../../../../src/actors/wasm/heap/heap.ts";
-import { hasOnlyStarted } from "../../../../../src/actors/wasm/upgrade/check/stream-starts.ts";
+} from "../../../../src/actors/wasm/heap/heap.ts";
+import { hasOnlyStarted } from "../../../../src/actors/wasm/upgrade/check/stream-starts.ts";
 
 const flag = (value: boolean): Value => ({ type: "boolean", value, address: 0 });
 
