@@ -51,16 +51,8 @@ export async function withModel<T>(
           words.push({ atMs: performance.now(), length }),
         );
       }
-      const completion = {
-        id: "c",
-        object: "chat.completion",
-        created: 1,
-        model: "m",
-        choices: [{ index: 0, finish_reason: "stop", message: { role: "assistant", content } }],
-        usage: { prompt_tokens: 1, completion_tokens: 1, total_tokens: 2 },
-      };
       response.setHeader("content-type", "application/json");
-      return void response.end(JSON.stringify(completion));
+      return void response.end(completionOf(content));
     });
   });
   // A connection that the model closes while an agent reuses it would fail that call.
@@ -73,6 +65,19 @@ export async function withModel<T>(
     server.close();
   }
 }
+
+export function completionOf(content: string): string {
+  return JSON.stringify({
+    id: "c",
+    object: "chat.completion",
+    created: 1,
+    model: "m",
+    choices: [{ index: 0, finish_reason: "stop", message: { role: "assistant", content } }],
+    usage: { prompt_tokens: 1, completion_tokens: 1, total_tokens: 2 },
+  });
+}
+
+export const wordsOf = (text: string): string[] => text.split(/(?= )/);
 
 /** Returns an event of a streamed completion. */
 export function chunkOf(choice: object): string {
@@ -88,7 +93,7 @@ async function streamWords(
 ): Promise<void> {
   response.setHeader("content-type", "text/event-stream");
   let length = 0;
-  for (const content of text.split(/(?= )/)) {
+  for (const content of wordsOf(text)) {
     response.write(chunkOf({ delta: { content } }));
     sent((length += content.length));
     await wait(WORD_MS);

@@ -13,6 +13,7 @@ import {
   withModel,
   writeChat,
 } from "../harness/chat-agents.ts";
+import { type GuestShares, guestShares } from "../harness/guest-shares.ts";
 import { metricSums } from "../harness/metric-sums.ts";
 import { peerPackages, PEERS } from "../harness/peer-packages.ts";
 import { percentile } from "../harness/percentile.ts";
@@ -64,7 +65,7 @@ export async function peerWorkerd(options: WorkerdOptions): Promise<Measured> {
     return withWorkerd({ ...files, packages }, (server) => {
       const totals = (): Promise<Figures> =>
         Promise.resolve({ cpu_ms: 1000 * cpuSecondsOf(server.pid) });
-      return compare({ caxton, workerd: { ...caxton, ...server, totals } }, options);
+      return compare({ caxton, workerd: { ...caxton, ...server, totals } }, folder, options);
     });
   });
 }
@@ -108,6 +109,7 @@ async function totalsOf(server: ServerProcess): Promise<Figures> {
     long_turns_ms: longTurns,
     gateway_ms: gateway,
     other_threads_ms: cpuMs - main - worker - longTurns - gateway,
+    guest_ms: 1000 * sum("agent_turn_duration_seconds_sum"),
     turns: sum("turns_total"),
     million_fuel: sum("agent_turn_fuel_sum") / 1e6,
   };
@@ -115,12 +117,14 @@ async function totalsOf(server: ServerProcess): Promise<Figures> {
 
 async function compare(
   servers: Record<"caxton" | "workerd", Server>,
+  folder: string,
   options: WorkerdOptions,
 ): Promise<Measured> {
   const figures: Figures = {};
   const ratios: Figures = {};
   for (const program of options.programs) {
     const measured = await measureProgram(servers, program, options);
+    Object.assign(measured, splitOf(measured, await guestShares(folder, program, SENTENCES)));
     for (const [name, value] of Object.entries(measured)) figures[`${program}_${name}`] = value;
     ratios[`${program}_cpu_to_workerd`] = measured["caxton_cpu_ms"]! / measured["workerd_cpu_ms"]!;
   }
@@ -129,6 +133,21 @@ async function compare(
     figures[`${side}_syncs_per_lone_request`] = syncs / SYNCED_REQUESTS;
   }
   return { figures, ratios, environment: { workerd_version: PEERS.workerd.workerd } };
+}
+
+/** Divides Caxton's CPU time by what it is spent on. */
+function splitOf(figures: Figures, shares: GuestShares): Figures {
+  const of = (name: string): number => figures[`caxton_${name}_ms`]!;
+  // The duration of a turn includes the time for which another thread has the core.
+  const guestMs = Math.min(of("guest"), of("worker") + of("long_turns"));
+  const transportMs = of("main_thread") + of("gateway");
+  return {
+    split_author_ms: guestMs * shares.author,
+    split_runtime_ms: guestMs * shares.runtime,
+    split_metering_ms: guestMs * shares.metering,
+    split_turns_and_commits_ms: of("cpu") - guestMs - transportMs,
+    split_transport_ms: transportMs,
+  };
 }
 
 /** Returns each server's figures for a request. They include what it does between its rounds, such as checkpoints. */

@@ -7,6 +7,7 @@
  */
 import { hashAddressText } from "../../src/actors/message/address.ts";
 import type { AgentRevision } from "../../src/actors/agent/agent-revision.ts";
+import type { StackFrame } from "../../src/actors/contract/stack-frame.ts";
 import { compileManifest } from "../../src/actors/agent/manifest.ts";
 import { Actor, Handler } from "../../src/actors/partition/state/actor.ts";
 import { updateFlags } from "../../src/actors/partition/state/flags/agent-flags.ts";
@@ -82,6 +83,7 @@ export interface Turn {
   readonly logs: readonly (readonly [number, string])[];
   /** The effects as they go to the log. */
   readonly bytes: Buffer;
+  readonly fuel: number;
 }
 
 /** Settings that a turn depends on, besides the module. */
@@ -152,21 +154,41 @@ export class Solo {
 
   /** Throws what the agent fails with. */
   deliver(fields: SoloMessage): Turn {
+    const before = this.save();
+    try {
+      return this.run(fields, this.fuel);
+    } catch (error) {
+      this.load(before, "image");
+      throw error;
+    }
+  }
+
+  /** Returns the stack of a turn that is stopped after this much fuel, or undefined if it ends before. Leaves the actor as it is. */
+  stackAt(fields: SoloMessage, fuel: number): readonly StackFrame[] | undefined {
+    const before = this.save();
+    try {
+      this.run(fields, BigInt(fuel));
+      return undefined;
+    } catch (error) {
+      if (this.instance.fuelLeft() >= 0) throw error;
+      return this.turn.incident(undefined).stack;
+    } finally {
+      this.load(before, "image");
+    }
+  }
+
+  /** Like `deliver`, but the actor is unusable after a failure. */
+  run(fields: SoloMessage, fuel = this.fuel): Turn {
     const envelope = this.encode(fields);
     const flags = fields.flags ?? 0;
     const seq = ++this.lastSeq;
     const rootSeq = this.handler?.rootSeq ?? 0;
     const message = new PendingMessage(seq, flags, envelope, 0, envelope.length, -1, rootSeq);
-    const before = this.save();
-    try {
-      this.begin(message, this.handler);
-      const result = this.instance.adapter.deliver(envelope, 0, envelope.length);
-      if (result !== 0 && result !== 1) throw new Error(`the handler returned ${result}`);
-      return this.finish(message, result === 1);
-    } catch (error) {
-      this.load(before, "image");
-      throw error;
-    }
+    this.begin(message, this.handler);
+    this.instance.begin(fuel);
+    const result = this.instance.adapter.deliver(envelope, 0, envelope.length);
+    if (result !== 0 && result !== 1) throw new Error(`the handler returned ${result}`);
+    return { ...this.finish(message, result === 1), fuel: Number(fuel) - this.instance.fuelLeft() };
   }
 
   private begin(message: PendingMessage, handler: Handler | undefined): void {
@@ -188,7 +210,7 @@ export class Solo {
     this.begin(new PendingMessage(0, 0, envelope, 0, envelope.length, -1, 0), undefined);
   }
 
-  private finish(message: PendingMessage, isOpen: boolean): Turn {
+  private finish(message: PendingMessage, isOpen: boolean): Omit<Turn, "fuel"> {
     const { turn } = this;
     const own = this.handler ?? new Handler(message);
     own.replied = turn.replied;

@@ -9,6 +9,7 @@ import { measureCaxton } from "../../bench/scenarios/tasks.ts";
 import { withCaxtonCounters } from "../../bench/harness/caxton-counters.ts";
 import type { Report } from "../../bench/harness/report.ts";
 import { measureCounters } from "../../bench/scenarios/peer-restate.ts";
+import { guestShares } from "../../bench/harness/guest-shares.ts";
 import { measureProgram, withCaxtonPrograms } from "../../bench/scenarios/peer-workerd.ts";
 
 const MAIN = join(import.meta.dirname, "../../bench/main.ts");
@@ -260,7 +261,9 @@ test("our side of a comparison with a peer, which is fetched for that alone", as
 test("our side of the comparison with Durable Objects", async () => {
   const data = join(directory, "programs");
   const options = { actors: 2, warmUps: 0, rounds: 1, say: () => {} };
-  await withCaxtonPrograms(data, async (caxton) => {
+  await withCaxtonPrograms(data, async (caxton, folder) => {
+    const shares = await guestShares(folder, "chat", 2);
+    expect(Math.min(shares.author, shares.runtime)).toBeGreaterThan(0.1);
     const counter = await measureProgram({ caxton }, "counter", options);
     expect(counter["caxton_turns"]).toBe(1);
     const chat = await measureProgram({ caxton }, "chat", options);
