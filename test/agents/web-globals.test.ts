@@ -158,7 +158,7 @@ const EXPRESSIONS = {
       [0, 300, 8191, 8192].flatMap((n) => ['"_p', '"p', '"""p', '"\\u005Fp', '"_"_p', '"_'].map((end) => +e.test("a".repeat(n) + end + "z".repeat(300)))).join(""))`,
     "[/b/g, /b/y].map((e) => [e.test('a'.repeat(9000) + 'b'), e.lastIndex])",
     "Object.assign(/b/, { exec: () => [] }).test('a'.repeat(9000))",
-    "[/a(b)/.test('-'.repeat(9000) + 'ab'), RegExp.$1, /1/.test(1), RegExp.prototype.test.name]",
+    "[/a(b)/.test('-'.repeat(9000) + 'ab'), /1/.test(1), RegExp.prototype.test.name]",
   ],
   sorting: [
     "[0, 1, 2, 3, 5, 12, 40, 63].map((n) => { const items = () => Array.from({ length: n }, (_, i) => ({ i, r: (i * 7) % 5 })); return [(a, b) => (a.r < b.r ? 1 : -1), (a, b) => a.r > b.r, () => 1, (a, b) => b.r - a.r, () => NaN].map((f) => [items().sort(f).map((x) => x.i).join(), items().toSorted(f).map((x) => x.i).join()]); })",
@@ -170,6 +170,7 @@ const EXPRESSIONS = {
   "last match": [
     "/(\\d+)-(x)?/.test('ab 12-') && [RegExp.$1, RegExp.$2, RegExp.$3, RegExp.lastMatch]",
     "'a1b2'.replace(/[a-z](\\d)/g, () => RegExp.$1)",
+    "/a(?:x|y)(\\d)/.test('ay1 ' + 'z'.repeat(300) + ' ax2') && RegExp.$1",
   ],
   buffers: [
     "['', 'hé>?', '\\ufeff中😀', '\\ud800x'].map((text) => { const b = Buffer.from(text); return [[...b], Buffer.byteLength(text), b.toString(), ...['hex', 'base64', 'base64url', 'latin1', 'UTF-8'].map((to) => b.toString(to))]; })",

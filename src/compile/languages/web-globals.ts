@@ -35,6 +35,7 @@ const MODULES: Readonly<Record<string, readonly string[]>> = {
     ...["TextEncoderStream", "TextDecoderStream"],
     ...["ByteLengthQueuingStrategy", "CountQueuingStrategy"],
   ],
+  // This name is no global, and only selects the file.
   "streams/byte-streams.ts": ["ReadableByteStreamController"],
   "structured-clone.ts": ["structuredClone"],
   "surroundings.ts": ["self", "navigator", "WebSocket"],

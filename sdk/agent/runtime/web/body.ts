@@ -72,8 +72,9 @@ export class Body {
   get bodyUsed(): boolean {
     const content = this.#stream ?? this.#content;
     if (this.#isUsed || content === undefined) return this.#isUsed;
-    const stream = content as { locked?: boolean; [READABLE]?: Readable };
-    return stream.locked === true || stream[READABLE]?.isDisturbed === true;
+    // A package may bring its own streams, which are usually those of web-streams-polyfill.
+    const stream = content as { locked?: boolean; _disturbed?: boolean; [READABLE]?: Readable };
+    return stream.locked === true || (stream[READABLE]?.isDisturbed ?? stream._disturbed) === true;
   }
 
   /** Reads the content. A body that is still arriving comes in parts. */

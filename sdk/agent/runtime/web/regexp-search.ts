@@ -35,7 +35,8 @@ const methods = {
 function searchFor(expression: RegExp): Search | undefined {
   const isPlain =
     Object.getPrototypeOf(expression) === RegExp.prototype && !Object.hasOwn(expression, "exec");
-  if (!isPlain) return undefined;
+  // A search finds any match, not the first, and uses other expressions. Programs with `RegExp.$1` would notice (see regexp-statics.ts).
+  if (!isPlain || Object.hasOwn(RegExp, "$1")) return undefined;
   const { source, flags } = expression;
   const key = `${flags}/${source}`;
   if (searches.has(key)) return searches.get(key);

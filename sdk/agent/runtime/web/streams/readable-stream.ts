@@ -71,8 +71,10 @@ export class ReadableStream {
     if (type === undefined) {
       readable = new Readable(source, highWaterMarkOf(strategy, 1), strategy.size);
       source.controller = helperOf(ReadableStreamDefaultController, readable);
-    } else if (textOf(type) !== "bytes" || optional.bytes === undefined)
-      throw new TypeError('The type of a stream must be "bytes", and the program must name it');
+    } else if (textOf(type) !== "bytes")
+      throw new TypeError('The type of a stream must be "bytes"');
+    else if (optional.bytes === undefined)
+      throw new TypeError('Byte streams are only there if the program has the literal "bytes"');
     else readable = optional.bytes.create(source, strategy, chunkBytes);
     this[READABLE] = readable;
     readable.watcher.watch(start && invoke(start, self, source.controller));

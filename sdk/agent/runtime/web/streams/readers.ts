@@ -144,7 +144,7 @@ class Iteration implements Lock, Waiter<ReadResult> {
 
   resolve(result: ReadResult): void {
     if (result.done) this.release();
-    // A source that has enqueued in `pull` is asked again before the loop can end the stream.
+    // Waits a job, so that the source gets its next `pull` before a `break` in the loop cancels it, as in the standard.
     if (this.readable?.isBusy === true) later(() => this.settled().resolve(result));
     else this.settled().resolve(result);
   }

@@ -156,7 +156,7 @@ class Transform extends Task implements Sink, Source, Waiter {
 
   cancel(reason: unknown): Promise<unknown> {
     const { writable } = this;
-    // An error that follows the call is a failure of the cancellation only if the transformer was still at work.
+    // The cancellation rejects with the writable side's error if that exists already, or arises during the transformer's `cancel`.
     const mayFail = writable.state === "errored" || this.transformer?.cancel !== undefined;
     const cancel = (): void => {
       if (mayFail && writable.state === "errored") throw writable.error;

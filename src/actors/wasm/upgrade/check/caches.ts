@@ -158,7 +158,9 @@ function nameAt({ step, variable }: Place): string {
 function isRuntimeCache(place: Place): boolean {
   for (let at: Place | undefined = place; at?.origin === RUNTIME; at = at.parent)
     if (
-      (at.holder?.kind === "code" ? /^(\{|\._)/ : /^\.(known|headerOffsets)$/).test(String(at.step))
+      (at.holder?.kind === "code" ? /^(\{|\._)/ : /^\.(known|knownHeaders|headerOffsets)$/).test(
+        String(at.step),
+      )
     )
       return true;
   return false;

@@ -5,7 +5,7 @@
 import { type Content, RUNTIME } from "../../heap/heap.ts";
 import { isEqualScalar } from "./contents.ts";
 
-/** The fields that a start and its first pull set, in the polyfill and in sdk/agent/runtime/web/streams. */
+/** The fields that a start sets, and a first pull that yields nothing, in the polyfill and in sdk/agent/runtime/web/streams. */
 const START_KEYS: ReadonlySet<string> = new Set([
   ...["._started", "._pullFulfillCallback", "._pullRejectCallback"],
   ...[".isBusy", ".pullsAgain", ".inFlight"],

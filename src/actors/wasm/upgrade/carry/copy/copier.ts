@@ -60,10 +60,10 @@ export interface CopierParts {
 /** Limits the recursion that creates prototypes and the targets of proxies and bound functions. A longer chain of these means that the memory is damaged. */
 const NESTING_MAX = 500;
 
-/** The file with the streams of earlier runtimes. Their objects have nothing in common with today's. */
-const POLYFILL_FILE = "caxton:node_modules/web-streams-polyfill";
-const POLYFILL_PART =
-  "part of a stream of an earlier Caxton release, which can't be carried. Remove the stream in a migration, or drop its variable";
+/** Matches the files with the streams of this runtime and of earlier ones. Their objects have nothing in common. */
+const STREAM_FILE = /^caxton:(node_modules\/web-streams-polyfill$|web\/streams\/)/;
+const STREAM_PART =
+  'part of a stream that the new code lacks: it is of another Caxton release, or a byte stream and the code no longer has the word "bytes". Remove the stream in a migration, or drop its variable';
 
 export class Copier {
   /** Maps old objects to their values in the new memory, usually copies. Omits an object if its new value differs from one reference to another. */
@@ -262,8 +262,8 @@ export class Copier {
       writes.numberOf(maker) !== undefined
     ) {
       const bytecode = actor.bytecodeOf(maker);
-      if (bytecode !== 0 && actor.scopes.codeOf(bytecode).file?.path === POLYFILL_FILE)
-        return this.#note(ref, losses.ofValue(place, POLYFILL_PART));
+      if (bytecode !== 0 && STREAM_FILE.test(actor.scopes.codeOf(bytecode).file?.path ?? ""))
+        return this.#note(ref, losses.ofValue(place, STREAM_PART));
       const base = this.prototype(actor.prototypeOf(ref), place);
       if (names.isDropped(name)) return base;
       return (
