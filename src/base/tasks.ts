@@ -5,6 +5,7 @@
  * 2. A failed run ends nothing: the next run tries again. A task that keeps failing, or whose run does not end, becomes a warning.
  *    An unexpected error does so at once.
  * 3. No run begins after `stop`.
+ * 4. A run may come early, so that tasks share their wake-ups (shared-timers.ts).
  *
  * The name of a task is what it does, such as "checking rollouts". Warnings begin with it.
  */
@@ -12,6 +13,7 @@ import { type Clock, systemClock } from "./clock.ts";
 import { CaxtonError, ensureError, shorten } from "./errors.ts";
 import type { Logger } from "./log/log.ts";
 import type { Scheduler } from "./scheduler.ts";
+import { afterShared } from "./shared-timers.ts";
 import { withTimeout } from "./with-timeout.ts";
 
 /** Time for which a task may fail without a warning. Takeovers and elections are shorter. */
@@ -36,15 +38,7 @@ export interface TaskTime {
   readonly scheduler: Pick<Scheduler, "after">;
 }
 
-const BACKGROUND: TaskTime = {
-  clock: systemClock,
-  scheduler: {
-    after: (delayMs, run) => {
-      const timer = setTimeout(run, delayMs).unref();
-      return () => clearTimeout(timer);
-    },
-  },
-};
+const BACKGROUND: TaskTime = { clock: systemClock, scheduler: { after: afterShared } };
 
 interface Failure {
   readonly sinceMs: number;
@@ -81,23 +75,27 @@ export class Tasks {
     instances.set(log, (instances.get(log) ?? new Set<Tasks>()).add(this));
   }
 
-  /** Runs `work` again and again, with `intervalMs` before each run. Returns a function that ends that, and awaits a run in flight. */
+  /**
+   * Runs `work` again and again, with `intervalMs` before each run. If that is a function, it is called before each wait. Returns a
+   * function that ends the runs, and awaits one in flight.
+   */
   every(
     name: string,
-    intervalMs: number,
+    intervalMs: number | (() => number),
     work: () => Promise<void> | void,
     { singleton = false }: TaskPolicy = {},
   ): () => Promise<void> {
     const timer: { cancel?: () => void } = {};
     const wait = (): void => {
       if (this.#isStopped || !this.#timers.has(timer)) return;
-      timer.cancel = this.#time.scheduler.after(intervalMs, () => {
+      const delayMs = typeof intervalMs === "number" ? intervalMs : intervalMs();
+      this.#intervalsMs.set(name, delayMs);
+      timer.cancel = this.#time.scheduler.after(delayMs, () => {
         if (singleton && !this.runsSingletons()) wait();
         else void this.run(name, work).then(wait);
       });
     };
     this.#timers.add(timer);
-    this.#intervalsMs.set(name, intervalMs);
     wait();
     return async () => {
       this.#timers.delete(timer);

@@ -9,6 +9,7 @@
  *   router.ts      passes calls to the owners of partitions, where answers.ts takes them
  *   takeovers.ts   asks other nodes before this one opens a partition
  *   operations.ts  serves operators
+ *   ticker.ts      times the loop
  *
  * Nothing here is needed for safety: the log of a partition accepts frames from one owner at a time. The cluster only
  * decides how soon the right node works.
@@ -22,7 +23,7 @@ import { createAnswer } from "./answers.ts";
 import type { ClusterOptions } from "./cluster-options.ts";
 import { CutLinks } from "./cut-links.ts";
 import { Leadership } from "./leadership.ts";
-import { mayHaveLostRequests, Members, type NodeReport, REPORT_MS } from "./membership/members.ts";
+import { hasNews, mayHaveLostRequests, Members, type NodeReport, REPORT_MS } from "./membership/members.ts";
 import { canElect } from "./membership/next-voters.ts";
 import { OwnReport } from "./membership/own-report.ts";
 import { MessageWatch } from "./message-watch.ts";
@@ -30,18 +31,20 @@ import { ClusterOperations } from "./operations.ts";
 import { NewestTable } from "./placement/newest-table.ts";
 import { Placer } from "./placement/placer.ts";
 import { readTable, rolesOf, type StampedTable } from "./placement/table-record.ts";
-import { EVERYONE } from "./raft/messages.ts";
+import { EVERYONE, type Message } from "./raft/messages.ts";
 import { Router } from "./router.ts";
 import { checkSharedSettings } from "./shared-settings.ts";
 import { Outages } from "./status.ts";
 import { RELEASE_MS_MAX, Takeovers } from "./takeovers.ts";
+import { TICK_MS, Ticker } from "./ticker.ts";
 import { NatsTransport } from "./transport/nats-transport.ts";
 import type { NodeMessage } from "./transport/node-messages.ts";
 
-const TICK_MS = 30;
 /** Delay of a tick from which on this node counts as having stood still. */
 const STANDSTILL_MS = 100;
 const PROBE_MS = 2000;
+/** Interval in which a quiet node asks the storage for takeovers. Only a node that it has never heard could make one unnoticed. */
+const QUIET_TAKEOVERS_MS = 10_000;
 /** Time for which a starting node listens for another node with its id. */
 const LISTEN_MS = 3 * REPORT_MS;
 const STOP_MS_MAX = 10_000;
@@ -73,12 +76,14 @@ export class ClusterNode implements Cluster {
   readonly #placer: Placer;
   readonly #takeovers: Takeovers;
   readonly #cutLinks: CutLinks;
+  readonly #ticker: Ticker;
   /** Undefined until `start` has created it, although messages can arrive earlier. */
   #leadership: Leadership | undefined;
   /** Set when the node has left the cluster, with the reason. */
   #end: CaxtonError | undefined;
   #tickedAtMs = 0;
   #probeAtMs = 0;
+  #takeoversAtMs = 0;
   #sweepAtMs = 0;
   /** Nodes that lived at the last tick. */
   #living: ReadonlySet<string> = new Set();
@@ -87,6 +92,7 @@ export class ClusterNode implements Cluster {
     const { config, scheduler, clock, seed, watcher } = options;
     this.#options = options;
     this.#host = host;
+    this.#ticker = new Ticker(options, (nowMs, lateMs) => this.#tick(nowMs, lateMs));
     const [members, self] = [this.#members, (this.#self = config.node.id)];
     const random = (this.#random = new SeededRandom(seed));
     const processId = (this.#processId = random.nextUint32());
@@ -169,7 +175,7 @@ export class ClusterNode implements Cluster {
       post: (to, message) => this.#transport.post(to, { kind: "election", message }),
     });
     this.#tickedAtMs = clock.monotonicMs();
-    this.#tick();
+    this.#ticker.tickNow();
     await this.#untilPlaced();
     await checkSharedSettings(storage, config, isAlone);
     this.#checkMember();
@@ -205,6 +211,7 @@ export class ClusterNode implements Cluster {
 
   #apply(table: StampedTable): void {
     const { partitions } = this.#host;
+    this.#ticker.alert();
     try {
       partitions.raiseClusterVersion(
         checkClusterVersion(this.#placement.clusterVersion, "The cluster"),
@@ -284,7 +291,12 @@ export class ClusterNode implements Cluster {
 
   changed(): void {
     this.#report.send(this.#joined);
+    this.#noteNews();
+  }
+
+  #noteNews(): void {
     this.#placer.planSoon();
+    this.#ticker.alert();
   }
 
   /** The partition is opened again if the newest table still gives it to this node. Another node has then followed an older table. */
@@ -299,38 +311,48 @@ export class ClusterNode implements Cluster {
 
   // --- The loop -----------------------------------------------------------------------------------------
 
-  #tick(): void {
-    if (this.#end !== undefined) return;
-    const { clock, scheduler } = this.#options;
-    const leadership = this.#joined;
-    const nowMs = clock.monotonicMs();
-    const lateMs = nowMs - this.#tickedAtMs - TICK_MS;
+  /** Returns when the next tick is due if the cluster is quiet. */
+  #tick(nowMs: number, lateMs: number): number {
+    if (this.#end !== undefined) return Infinity;
+    const [leadership, members] = [this.#joined, this.#members];
+    const passedMs = nowMs - this.#tickedAtMs;
     this.#tickedAtMs = nowMs;
     if (lateMs > STANDSTILL_MS) {
-      this.#members.stoodStill(lateMs, nowMs);
+      members.stoodStill(lateMs, nowMs);
       this.#transport.links.stoodStill(lateMs);
+      this.#ticker.alert();
     }
     this.#transport.chooseBridges(nowMs);
+    const isBeat = nowMs >= leadership.dueMs;
     leadership.tick();
-    if (nowMs >= this.#report.dueMs) {
-      this.#report.send(leadership);
+    if (isBeat || nowMs >= this.#report.dueMs) {
+      if (this.#report.send(leadership)) this.#noteNews();
       this.#outages.see(this.operations.status(), nowMs);
       this.#cutLinks.check(this.#members.alive(nowMs), nowMs);
     }
     if (nowMs >= this.#probeAtMs) void this.#probe(leadership, nowMs);
-    this.#host.partitions.follow(TICK_MS / FOLLOW_MS, this.#members.likelyToMove(nowMs));
+    this.#host.partitions.follow(
+      Math.min(passedMs, REPORT_MS) / FOLLOW_MS,
+      members.likelyToMove(nowMs),
+      (partition) => members.logEnd(partition, nowMs),
+    );
     this.#noteLiving(nowMs);
     if (leadership.isLeader && this.#placer.isDue(nowMs)) {
       void leadership.adjustVoters(this.#members.electorate(nowMs));
       void this.#placer.place(nowMs, leadership);
     }
-    scheduler.after(TICK_MS, () => this.#tick());
+    const isBridged = this.#transport.links.bridges.size > 0;
+    if (!leadership.isSettled || isBridged || members.isAnyLate(nowMs)) this.#ticker.alert();
+    // Leaves time for the leader's heartbeat, with which the next report should go.
+    return Math.min(leadership.dueMs, this.#report.dueMs + TICK_MS);
   }
 
   /** Looks for what no message reports, and does the leader's chores. */
   async #probe(leadership: Leadership, nowMs: number): Promise<void> {
     this.#probeAtMs = nowMs + PROBE_MS;
-    this.#host.partitions.probe();
+    const seeksTakeovers = !this.#ticker.isQuiet(2 * PROBE_MS) || nowMs >= this.#takeoversAtMs;
+    if (seeksTakeovers) this.#takeoversAtMs = nowMs + QUIET_TAKEOVERS_MS;
+    this.#host.partitions.probe(seeksTakeovers);
     this.#messages.expire();
     void leadership.adjustVoters(this.#members.electorate(nowMs));
     if (leadership.isLeader) this.#cleanUp(nowMs);
@@ -368,7 +390,7 @@ export class ClusterNode implements Cluster {
     for (const id of living.difference(before)) {
       if (id !== this.#self) this.#options.log.info({ node: id }, "found a node");
     }
-    if (before.symmetricDifference(living).size > 0) this.#placer.planSoon();
+    if (before.symmetricDifference(living).size > 0) this.#noteNews();
   }
 
   // --- Messages of other nodes --------------------------------------------------------------------------
@@ -384,7 +406,7 @@ export class ClusterNode implements Cluster {
         this.#reported(message.report);
         return;
       case "election":
-        return this.#leadership?.received(from, message.message);
+        return this.#electing(from, message.message);
       case "table":
         // The revision is only needed by the leader, which reads the record again if it has an outdated one.
         this.#placement.take({ table: message.table, revision: -1 });
@@ -405,6 +427,19 @@ export class ClusterNode implements Cluster {
     }
   }
 
+  /**
+   * A quiet node reports when it answers a heartbeat, and the leader when it sends one. So the messages of all nodes travel
+   * together, and wake each node and NATS server less often.
+   */
+  #electing(from: string, message: Message): void {
+    if (this.#leadership === undefined) return;
+    this.#leadership.received(from, message);
+    if (message.kind !== "heartbeat" && message.kind !== "heard") this.#ticker.alert();
+    if (message.kind !== "heartbeat" || !this.#ticker.isQuiet()) return;
+    this.#report.dueMs = this.#tickedAtMs;
+    this.#ticker.tickNow();
+  }
+
   /** Notices another node with the id of this one. A starting node ends. Of two running nodes, one gives up. */
   #checkOwn({ processId }: NodeReport): void {
     const isRunning = this.#report.dueMs > 0;
@@ -419,11 +454,7 @@ export class ClusterNode implements Cluster {
     if (before !== undefined && mayHaveLostRequests(before, report)) {
       this.#transport.failRequests(report.id);
     }
-    const isSame =
-      before?.isDraining === report.isDraining &&
-      before.open.length === report.open.length &&
-      before.caughtUp.join() === report.caughtUp.join();
-    if (!isSame) this.#placer.planSoon();
+    if (hasNews(before, report)) this.#noteNews();
     this.#leadership?.heardOfVoters(report.votersVersion);
     if (report.tableVersion > this.#placement.version) void this.#placement.read();
   }

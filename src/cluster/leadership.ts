@@ -134,6 +134,16 @@ export class Leadership {
     return this.election.isLeader(this.options.clock.monotonicMs());
   }
 
+  /** Whether a leader is known. If it is this node, a majority must also answer it. */
+  get isSettled(): boolean {
+    return this.leaderId === this.options.self ? this.isLeader : this.leaderId !== undefined;
+  }
+
+  /** When `tick` next sends a heartbeat or asks for votes. */
+  get dueMs(): number {
+    return this.election.dueMs;
+  }
+
   tick(): void {
     this.election.setTimeout(ELECTION_TIMEOUT_MS + this.options.slownessMs());
     // A node that votes for a candidate with a newer list must know that list. Otherwise it can't become a candidate.

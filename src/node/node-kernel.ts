@@ -170,7 +170,8 @@ export function createKernel(
     nowMs,
     faultPoint,
   });
-  const quotas = new QuotaAdmin({ partitions, own, pool, isDriver });
+  const durable = (): number[] | undefined => cluster.durable(partitions.count);
+  const quotas = new QuotaAdmin({ partitions, own, pool, isDriver, durable });
 
   const subscriptions = new Subscriptions({
     log: storage.log,
@@ -178,7 +179,7 @@ export function createKernel(
     tombstones,
     incarnation: positionIdentity,
     clock: systemClock,
-    durable: () => cluster.durable(partitions.count),
+    durable,
     durableAsOfNow: () => cluster.durableAsOfNow?.(),
     watch: (frames) => {
       const ends = [runtime.feed.watch(frames), cluster.watchMessages(frames)];

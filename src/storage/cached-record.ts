@@ -8,6 +8,8 @@ export class CachedRecord<T> {
   readonly #record: JsonRecord<T>;
   readonly #changed: (value: T) => void;
   #revision = 0;
+  /** The position of the records before the last refresh. */
+  #position: number | undefined;
 
   /** `changed` is called with each newer value, also with one that another node has written. */
   constructor(storage: Pick<Storage, "records">, key: RecordKey, changed: (value: T) => void) {
@@ -23,8 +25,11 @@ export class CachedRecord<T> {
 
   /** Reads the changes of other nodes. */
   async refresh(): Promise<void> {
+    const position = await this.#storage.records.position?.();
+    if (position !== undefined && position === this.#position) return;
     const { value, revision } = await this.#record.read(this.#storage);
     this.#keep(value, revision);
+    this.#position = position;
   }
 
   /** Stores what `next` returns, unless that is undefined. Calls it after each refresh, and again if another node was faster. */

@@ -234,6 +234,11 @@ export interface Records {
   list(prefix: string): Promise<StoredRecord[]>;
   /** Reports the key of each write, until the returned function is called. Only engines with one writer have it. */
   readonly watch?: (written: (key: string) => void) => () => void;
+  /**
+   * Returns a number that differs from each earlier result if any record was written since that call. A poller reads its records only then.
+   * Only engines whose reads are requests have it, and concurrent callers share one request.
+   */
+  readonly position?: (() => Promise<number>) | undefined;
 }
 
 /** Immutable content, addressed by its hash. */

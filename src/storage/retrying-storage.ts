@@ -40,6 +40,7 @@ export function withRetries(storage: Storage, repeat: Repeat): Storage {
       list: (prefix) => repeat(() => records.list(prefix)),
       put: (key, value, revision) => repeat(() => records.put(key, value, revision)),
       delete: (key, revision) => repeat(() => records.delete(key, revision)),
+      position: records.position && (() => repeat(records.position!)),
     },
     blobs: {
       put: (content) => repeat(() => blobs.put(content)),

@@ -96,10 +96,10 @@ export class SimMember {
       };
     }
     const follow = ports.pool.follow.bind(ports.pool);
-    ports.pool.follow = (share, likelyToMove) => {
+    ports.pool.follow = (share, likelyToMove, logEndOf) => {
       if (likelyToMove.some((id) => ports.pool.partition(id).hasSkippedCheckpoint))
         ports.coverage.hit("outdated standby expected a takeover");
-      follow(share, likelyToMove);
+      follow(share, likelyToMove, logEndOf);
     };
     this.requests = new RoutedRequests({
       ...ports,

@@ -56,6 +56,10 @@ export class PartitionReader {
     return read;
   }
 
+  hasRead(sequence: number): boolean {
+    return this.range !== undefined && sequence < this.range.next;
+  }
+
   /** Tells the worker that no more frames follow. Throws PartitionContended if the state is outdated, because an owner must not use it. */
   finish(): void {
     const { partition, ports } = this;

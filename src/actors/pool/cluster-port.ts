@@ -60,6 +60,9 @@ export interface PartitionSummary {
   readonly standbyLagMs: number;
 }
 
+/** Returns the number of a partition's newest frame, as its owner has just reported it. Undefined without such a report. */
+export type LogEndOf = (partition: number) => number | undefined;
+
 /** Runs the partitions that the cluster gives to this node. */
 export interface HostedPartitions {
   /** Called once. Until then, a full log that can't be trimmed, or a worker that keeps crashing, fails the node's start. Afterwards, the node retries. */
@@ -77,19 +80,19 @@ export interface HostedPartitions {
   };
   /**
    * Reads the new frames of some of the partitions for which this node is a standby. `share` is the fraction of them to read. The standbys
-   * of `likelyToMove` also load the newest checkpoint if they lack it. Called regularly.
+   * of `likelyToMove` also load the newest checkpoint if they lack it. A standby that has reached `logEndOf` reads nothing. Called regularly.
    */
-  follow(share: number, likelyToMove: readonly number[]): void;
+  follow(share: number, likelyToMove: readonly number[], logEndOf: LogEndOf): void;
   summary(): PartitionSummary;
   /** Resolves when all partitions that this node owns are recovered, with their log ends. */
   logEnds(): Promise<LogEnd[]>;
   /** Lets the partitions write the formats of this cluster version. */
   raiseClusterVersion(version: number): void;
   /**
-   * Resends the newest message of each stalled outbox, and checks for takeovers. Called regularly, because messages between nodes can
+   * Resends the newest message of each stalled outbox, and checks for takeovers if `seeksTakeovers` is set. Called regularly, because messages between nodes can
    * get lost unnoticed, and an idle partition does not notice that another node has taken it over.
    */
-  probe(): void;
+  probe(seeksTakeovers: boolean): void;
 }
 
 /** The kernel of a node, as its cluster uses it. */

@@ -119,7 +119,7 @@ export class PartitionLife {
   #cancelRetry: (() => void) | undefined;
   #settling: PromiseWithResolvers<void> | undefined;
   #isStopped = false;
-  /** Start of the last read that reached the log end. Before the first such read, the time when this node became a standby. */
+  /** When this standby last had all frames of the log. Before that, the time when this node became a standby. */
   lagsSinceMs = 0;
 
   constructor(id: number, ports: PartitionLifePorts) {
@@ -219,8 +219,8 @@ export class PartitionLife {
     this.#phase.copy?.reader.stop(new CaxtonError("NOT_READY", "The node is stopping."));
   }
 
-  /** Reads what the owner has written since the last call. Called regularly for a standby. */
-  follow(): void {
+  /** Reads what the owner has written since the last call, unless it has reached `logEnd`. Called regularly for a standby. */
+  follow(logEnd = Infinity): void {
     const ports = this.#ports;
     if (this.#phase.kind === "closed") {
       const { worker } = ports.freeSlot();
@@ -231,6 +231,10 @@ export class PartitionLife {
     const phase = this.#phase;
     if (phase.kind !== "following" || phase.isReading) return;
     const startMs = ports.clock.monotonicMs();
+    if (phase.isCaughtUp && phase.copy.reader.hasRead(logEnd)) {
+      this.lagsSinceMs = startMs;
+      return;
+    }
     phase.isReading = true;
     this.#after(phase.copy.reader.readOn(), () => {
       const { isCaughtUp: wasCaughtUp } = phase;

@@ -20,6 +20,7 @@ import type {
   BetweenPartitions,
   Cluster,
   HostedPartitions,
+  LogEndOf,
   PartitionSummary,
   Role,
 } from "./cluster-port.ts";
@@ -128,9 +129,9 @@ export class WorkerPool implements HostedPartitions {
     return this.#lives[id]!;
   }
 
-  follow(share: number, likelyToMove: readonly number[]): void {
+  follow(share: number, likelyToMove: readonly number[], logEndOf: LogEndOf): void {
     for (const id of likelyToMove) this.#lives[id]?.expectTakeover();
-    this.#standbys.read(share);
+    this.#standbys.read(share, logEndOf);
   }
 
   summary(): PartitionSummary {
@@ -169,9 +170,9 @@ export class WorkerPool implements HostedPartitions {
     if (isNew) this.retention.applyInBackground();
   }
 
-  probe(): void {
+  probe(seeksTakeovers: boolean): void {
     this.threads.broadcast({ kind: "probe-outboxes" });
-    void this.#storage.findTakeovers();
+    if (seeksTakeovers) void this.#storage.findTakeovers();
   }
 
   // --- For the other parts of the kernel ----------------------------------------------------------------

@@ -118,14 +118,16 @@ export class SendConsumers implements IngressListener {
   }
 
   private async trim(): Promise<void> {
-    // Other nodes don't report what they have settled.
-    if (this.isAlone && !this.needsTrim && this.consumers.every(({ isIdle }) => isIdle)) return;
+    // The node that trims for other nodes must read the stream, because they don't report what they have settled.
+    const trimsForOthers = this.open.has(0) && !this.isAlone;
+    if (!trimsForOthers && !this.needsTrim && this.consumers.every(({ isIdle }) => isIdle)) return;
     // Clears the flag before trimming, because messages that are settled meanwhile set it again.
     this.needsTrim = false;
     const { stream } = this.ports;
     try {
       const state = await stream.state();
-      if (this.open.has(0)) {
+      const isEmpty = state.last < Math.max(1, state.first);
+      if (this.open.has(0) && !isEmpty) {
         const floor = await this.floor(state);
         if (floor > this.trimmedUpTo) {
           await stream.trim(floor);

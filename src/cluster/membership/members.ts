@@ -12,6 +12,8 @@ import type { Electorate } from "./next-voters.ts";
 
 export const REPORT_MS = 150;
 const DEAD_MS = 900;
+/** Silence after which a report is late, beyond the usual delays of timers and messages. */
+const LATE_MS = 1.4 * REPORT_MS;
 /** Silence after which standbys prepare to take over a node's partitions. */
 const OVERDUE_MS = 2.5 * REPORT_MS;
 /** Maximum silence of a living node that has been slow before. */
@@ -78,6 +80,19 @@ export function mayHaveLostRequests(before: NodeReport, report: NodeReport): boo
   // A node that was started again knows nothing of earlier requests.
   if (before.processId !== report.processId) return true;
   return before.number !== undefined && report.number !== before.number + 1;
+}
+
+/** Whether a report says something on which the placement or the routes depend, and that the node's previous report did not. */
+export function hasNews(before: NodeReport | undefined, report: NodeReport): boolean {
+  return (
+    before?.processId !== report.processId ||
+    before.isDraining !== report.isDraining ||
+    (before.trouble === undefined) !== (report.trouble === undefined) ||
+    before.votersVersion !== report.votersVersion ||
+    before.open.length !== report.open.length ||
+    before.caughtUp.join() !== report.caughtUp.join() ||
+    before.hears?.join() !== report.hears?.join()
+  );
 }
 
 export class Members {
@@ -149,6 +164,13 @@ export class Members {
     return this.all(nowMs).filter(({ isAlive }) => isAlive);
   }
 
+  /** Whether a node has missed a report, and may soon count as dead. */
+  isAnyLate(nowMs: number): boolean {
+    for (const { heardMs } of this.members.values())
+      if (nowMs - heardMs > LATE_MS && nowMs - heardMs <= SLOW_DEAD_MS_MAX) return true;
+    return false;
+  }
+
   /** Returns the partitions that are open on nodes that are draining, or whose reports are overdue. */
   likelyToMove(nowMs: number): number[] {
     return [...this.members.values()].flatMap(({ report, heardMs }) => {
@@ -190,6 +212,15 @@ export class Members {
   /** Returns the number of the newest durable frame that an owner of the partition has reported. */
   newestFrame(partition: number): number | undefined {
     return this.newestFrames.get(partition);
+  }
+
+  /** Like `newestFrame`, but undefined unless an owner reports on time. Otherwise the log may have newer frames that no report names. */
+  logEnd(partition: number, nowMs: number): number | undefined {
+    for (const { report, heardMs } of this.members.values()) {
+      if (nowMs - heardMs <= LATE_MS && report.open.some(([id]) => id === partition))
+        return this.newestFrame(partition);
+    }
+    return undefined;
   }
 
   /** Returns how far the wall clock of each node, dead or alive, is ahead of the clock of this node. */

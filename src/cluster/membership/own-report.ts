@@ -8,7 +8,7 @@ import type { NewestTable } from "../placement/newest-table.ts";
 import { EVERYONE } from "../raft/messages.ts";
 import { shortfallOf } from "../status.ts";
 import type { NatsTransport } from "../transport/nats-transport.ts";
-import { type Members, type NodeReport, REPORT_MS } from "./members.ts";
+import { hasNews, type Members, type NodeReport, REPORT_MS } from "./members.ts";
 
 export interface OwnReportParts {
   readonly host: PartitionHost;
@@ -43,7 +43,8 @@ export class OwnReport {
     this.#number++;
   }
 
-  send(leadership: Leadership): void {
+  /** Returns whether the report has news. */
+  send(leadership: Leadership): boolean {
     const { config, clock, connection, watcher } = this.#options;
     const { host, members, placement, transport, processId } = this.#parts;
     const nowMs = clock.monotonicMs();
@@ -66,7 +67,7 @@ export class OwnReport {
       open,
       caughtUp,
     };
-    members.heard(report, nowMs, clock.wallMs());
+    const before = members.heard(report, nowMs, clock.wallMs());
     transport.post(EVERYONE, { kind: "report", report });
     this.dueMs = nowMs + REPORT_MS;
     const alive = members.alive(nowMs);
@@ -81,5 +82,6 @@ export class OwnReport {
       placementVersion: report.tableVersion,
       ...shortfallOf(alive, config),
     });
+    return hasNews(before, report);
   }
 }

@@ -117,6 +117,10 @@ export class Election {
     return this.#isAnswered(state.answeredMs, nowMs - leaseMs);
   }
 
+  get dueMs(): number {
+    return this.#dueMs;
+  }
+
   /** Changes the election timeout, also for the wait that has begun. */
   setTimeout(electionTimeoutMs: number): void {
     const addedMs = electionTimeoutMs - this.#options.electionTimeoutMs;
@@ -152,7 +156,7 @@ export class Election {
   }
 
   /**
-   * Sends heartbeats or asks for votes, if it is time. The caller calls this several times per heartbeat interval.
+   * Sends heartbeats or asks for votes, if it is time. The caller calls this at `dueMs`, and at least once per heartbeat interval.
    *
    * A leader whose process paused for an election timeout steps down in the first tick, because all answers to its
    * heartbeats are too old by then.

@@ -5,14 +5,14 @@ import type { QuotaOperations, QuotaUse } from "../../actors/contract/index.ts";
 import type { PartitionAccess, PartitionCalls, WorkerPool } from "../../actors/pool/index.ts";
 import { sum } from "../../base/collections/long-lists.ts";
 import type { QuotaBook } from "./quota-book.ts";
-import { QuotaKeeper } from "./quota-keeper.ts";
+import { QuotaKeeper, type QuotaKeeperPorts } from "./quota-keeper.ts";
 import { type CollectorPorts, UseCollector } from "./use-collector.ts";
 
 const WAIT_MS = 2000;
 
 type UseReader = () => Promise<ReadonlyMap<string, QuotaUse>>;
 
-export interface QuotaAdminPorts {
+export interface QuotaAdminPorts extends Pick<QuotaKeeperPorts, "durable"> {
   readonly partitions: PartitionAccess;
   readonly own: PartitionCalls;
   readonly pool: Pick<WorkerPool, "open">;
@@ -27,13 +27,14 @@ export class QuotaAdmin implements QuotaOperations {
   #onNode: { readonly partitions: string; readonly read: UseReader } | undefined;
 
   constructor(ports: QuotaAdminPorts) {
-    const { partitions, isDriver } = (this.#ports = ports);
+    const { partitions, isDriver, durable } = (this.#ports = ports);
     const cluster = through(partitions);
     this.keeper = new QuotaKeeper({
       ...cluster,
       partitions: partitions.ids,
       clock: systemClock,
       isDriver,
+      durable,
     });
     this.#inCluster = readerOf(cluster, partitions.ids);
   }

@@ -17,6 +17,8 @@ import { passStep, rollBackRollout } from "../record-changes.ts";
 import type { Rollouts } from "./rollouts.ts";
 
 const CHECK_MS = 500;
+/** Interval while no rollout runs. */
+const QUIET_CHECK_MS = 1000;
 
 export interface RolloutDriverPorts {
   readonly registry: AgentRegistry;
@@ -37,7 +39,9 @@ export class RolloutDriver {
   start(): void {
     // Does not await the check, so that one slow agent does not delay the next check of the others.
     const begin = (): void => void this.check();
-    this.#ports.tasks.every("checking rollouts", CHECK_MS, begin, { singleton: true });
+    const { registry, tasks } = this.#ports;
+    const intervalMs = (): number => (registry.all().some(isRolling) ? CHECK_MS : QUIET_CHECK_MS);
+    tasks.every("checking rollouts", intervalMs, begin, { singleton: true });
   }
 
   /** Never rejects. */

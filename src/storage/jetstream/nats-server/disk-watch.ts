@@ -9,9 +9,9 @@
  *    restarted.
  */
 import { statfs } from "node:fs/promises";
-import { setTimeout as delay } from "node:timers/promises";
 import type { Logger } from "../../../base/log/log.ts";
-import { MIB } from "../../../base/quantities/units.ts";
+import { GIB, MIB } from "../../../base/quantities/units.ts";
+import { afterShared } from "../../../base/shared-timers.ts";
 
 export interface DiskWatchOptions {
   readonly directory: string;
@@ -20,6 +20,9 @@ export interface DiskWatchOptions {
 }
 
 const POLL_MS = 250;
+/** Interval while more space is free than a disk writes in that time. */
+const AMPLE_POLL_MS = 1000;
+const AMPLE_BYTES = 4 * GIB;
 /** Share of `bytesKeptFree`. If less than this share is still free, a write of the server may have failed. */
 const NEARLY_FULL_FRACTION = 1 / 8;
 /** Multiple of `bytesKeptFree`. When this much disk space is free again, the node continues to store data. */
@@ -65,7 +68,8 @@ export class DiskWatch {
 
   async #poll(): Promise<void> {
     for (;;) {
-      await delay(POLL_MS, undefined, { ref: false });
+      const delayMs = this.bytesFree > AMPLE_BYTES ? AMPLE_POLL_MS : POLL_MS;
+      await new Promise<void>((resolve) => afterShared(delayMs, resolve));
       if (this.#isClosed) return;
       await this.#measure();
     }

@@ -9,6 +9,7 @@
  * 4. `list` keeps its result, and the next call reads only the messages that the stream has stored since. Nodes list the
  *    agents whenever one of them may have changed, and each record costs a request.
  */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { nuid } from "@nats-io/transport-node";
 import { CaxtonError } from "../../../base/errors.ts";
 import type { Subjects } from "../../../base/nats/subjects.ts";
@@ -60,6 +61,10 @@ export class JetStreamRecords implements Records {
   readonly #valueBytesMax: number;
   /** The last listing of each prefix. */
   readonly #listings = new Map<string, Listing>();
+  /** A stream sequence that the stream has reached. */
+  #position = 0;
+  /** The read of the position that is about to begin. */
+  #nextPosition: Promise<number> | undefined;
 
   constructor({ api, subjects, gate, valueBytesMax }: RecordStoreOptions) {
     this.#api = api;
@@ -71,6 +76,23 @@ export class JetStreamRecords implements Records {
   async get(key: string): Promise<StoredRecord | undefined> {
     const message = await this.#message(this.#subjects.record(key));
     return message === undefined ? undefined : toRecord(key, message);
+  }
+
+  /** Callers don't wait for a read in flight, because its request may be lost. */
+  readonly position = (): Promise<number> =>
+    (this.#nextPosition ??= nextTurn().then(() => {
+      this.#nextPosition = undefined;
+      return this.#readPosition();
+    }));
+
+  /** Asks for a later message, because only the stream's leader answers that. The stream's state may also come from an outdated replica. */
+  async #readPosition(): Promise<number> {
+    const { recordStream, allRecords } = this.#subjects;
+    const query = { seq: this.#position + 1, next_by_subj: allRecords };
+    const next = await this.#api.message(recordStream, query);
+    if (next === undefined) return this.#position;
+    const { state } = await this.#api.streamInfo(recordStream);
+    return (this.#position = Math.max(this.#position, next.streamSequence, state.last_seq));
   }
 
   put(key: string, value: Uint8Array, expectedRevision: number | null): Promise<RecordWrite> {

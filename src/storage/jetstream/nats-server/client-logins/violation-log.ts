@@ -2,7 +2,7 @@
  * Reads from the log file of the node's own nats-server which subjects it has refused to clients. The server sends no event
  * for that. Owns the position up to which the file was read.
  */
-import { open } from "node:fs/promises";
+import { open, stat } from "node:fs/promises";
 import { type SubjectViolation, sessionOf } from "../../../../base/nats/client-policy.ts";
 
 /** Limits the work for a flood. The older lines are skipped. */
@@ -25,6 +25,7 @@ export class ViolationLog {
 
   /** Returns the violations since the last call. The first call returns none. */
   async read(): Promise<SubjectViolation[]> {
+    if ((await stat(this.#path)).size === this.#offset) return [];
     await using file = await open(this.#path);
     const { size } = await file.stat();
     const offset = this.#offset ?? size;
