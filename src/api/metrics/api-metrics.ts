@@ -1,5 +1,4 @@
 /** The node's metrics for Prometheus: those that the API counts, and those of the kernel. */
-import { monitorEventLoopDelay } from "node:perf_hooks";
 import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from "prom-client";
 import {
   type AgentCounts,
@@ -19,6 +18,7 @@ import { AuditMetrics } from "./audit-metrics.ts";
 import { CAPACITY_METRICS } from "./capacity-metrics.ts";
 import { ClusterMetrics } from "./cluster-metrics.ts";
 import type { CountedHistogram } from "./counted-histogram.ts";
+import { EventLoopMetrics } from "./event-loop-metrics.ts";
 import { HttpCallMetrics } from "./http-call-metrics.ts";
 import { QueueMetrics } from "./queue-metrics.ts";
 import { registerQuotaMetrics } from "./quota-metrics.ts";
@@ -126,7 +126,6 @@ export class ApiMetrics implements KernelWatcher {
   });
   readonly #httpCalls = new HttpCallMetrics(this.#registry);
   readonly #agents = new AgentMetrics(this.#registry);
-  readonly #loopDelay = monitorEventLoopDelay({ resolution: 20 });
   readonly #kernelMetrics = [...KERNEL_METRICS, ...CAPACITY_METRICS].map((metric) =>
     register(metric, this.#registry),
   );
@@ -138,17 +137,14 @@ export class ApiMetrics implements KernelWatcher {
     labelNames: ["component"],
     registers: [this.#registry],
   });
-  readonly #loopLag = new Gauge({
-    name: "caxton_event_loop_lag_max_seconds",
-    help: "Longest delay of the main thread's event loop since the last scrape.",
-    registers: [this.#registry],
-  });
+  readonly #eventLoop: EventLoopMetrics;
 
   constructor() {
-    this.#loopDelay.enable();
     // An alert sees the first rollback only if the series exists before it.
     this.#rollouts.inc({ event: "rolled-back" }, 0);
-    collectDefaultMetrics({ register: this.#registry });
+    // prom-client's own sampler of the event loop can't be turned off, only slowed down.
+    collectDefaultMetrics({ register: this.#registry, eventLoopMonitoringPrecision: 2 ** 31 });
+    this.#eventLoop = new EventLoopMetrics(this.#registry);
     // Removes default metrics that are gauges but have the names of counters.
     for (const what of ["handles", "requests", "resources"]) {
       this.#registry.removeSingleMetric(`nodejs_active_${what}_total`);
@@ -247,8 +243,7 @@ export class ApiMetrics implements KernelWatcher {
     }
     this.#logLinesDropped.reset();
     this.#logLinesDropped.inc(droppedLogLines());
-    this.#loopLag.set(this.#loopDelay.max / 1e9);
-    this.#loopDelay.reset();
+    this.#eventLoop.update();
     this.#accepted.inc(this.#newlyAccepted);
     this.#newlyAccepted = 0;
     const histograms = this.#histograms.map((histogram) => histogram.render());
@@ -270,7 +265,7 @@ export class ApiMetrics implements KernelWatcher {
   }
 
   close(): void {
-    this.#loopDelay.disable();
+    this.#eventLoop.close();
   }
 }
 
