@@ -214,6 +214,13 @@ const before = {
   describe: "commit to compare with; empty for none",
 } as const;
 
+export const idleCluster = {
+  before: { type: "string", default: "", describe: "commit or launcher to compare with" },
+  partitions: { type: "number", default: 16 },
+  settleSeconds: { type: "number", default: 30, describe: "wait before the measurement" },
+  sharedNats: { type: "boolean", default: false, describe: "one nats-server for all nodes" },
+} as const;
+
 export const realAgents = {
   agents: { array: true, choices: CHATS, default: CHATS, describe: "chats to measure" },
   actors: { type: "number", default: 40 },

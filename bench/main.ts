@@ -20,6 +20,7 @@ import { growth } from "./scenarios/growth.ts";
 import { handover } from "./scenarios/handover.ts";
 import { history } from "./scenarios/history.ts";
 import { historyCost } from "./scenarios/history-cost.ts";
+import { idleCluster } from "./scenarios/idle-cluster.ts";
 import { invoke } from "./scenarios/invoke.ts";
 import { largeContents } from "./scenarios/large-contents.ts";
 import { limits } from "./scenarios/limits.ts";
@@ -173,6 +174,7 @@ const SCENARIOS = [
     standbys,
     "shared",
   ),
+  scenario("idle-cluster", "CPU time of three idle nodes", flags.idleCluster, idleCluster, "shared"),
   scenario("upgrade", "actors keep their variables under new code", flags.upgrade, upgrade),
   scenario("history", "past turns, and a search of actors", flags.history, history, "shared"),
   scenario(

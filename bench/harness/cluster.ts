@@ -10,7 +10,7 @@ import { partitionOfReceiver } from "../../src/actors/message/address.ts";
 import type { ClusterStatus } from "../../src/gen/caxton/v1/cluster.ts";
 import { emptyStorage } from "./nats-storage.ts";
 import { allCores } from "./pinning.ts";
-import { ServerProcess } from "./server-process.ts";
+import { LAUNCHER, ServerProcess } from "./server-process.ts";
 import { Wire } from "./wire.ts";
 
 const POLL_MS = 50;
@@ -23,14 +23,19 @@ export interface BenchNode {
   readonly wire: Wire;
 }
 
+/** The same settings for all nodes, or a function that returns those of the node with an index. */
+type Settings = readonly string[] | ((node: number) => readonly string[]);
+
 export class BenchCluster {
   readonly #directory: string;
-  readonly #settings: readonly string[];
+  readonly #settings: ReadonlyMap<string, readonly string[]>;
+  readonly #launcher: string;
   readonly #nodes = new Map<string, BenchNode>();
 
-  private constructor(directory: string, settings: readonly string[]) {
+  private constructor(directory: string, settings: ReadonlyMap<string, readonly string[]>, launcher: string) {
     this.#directory = directory;
-    this.#settings = [...SETTINGS, ...settings];
+    this.#settings = settings;
+    this.#launcher = launcher;
   }
 
   /** Starts an empty cluster. Resolves when all nodes have partitions and all partitions work. */
@@ -50,10 +55,12 @@ export class BenchCluster {
   static async open(
     directory: string,
     nodes: number,
-    settings: readonly string[],
+    settings: Settings,
+    launcher = LAUNCHER,
   ): Promise<BenchCluster> {
-    const cluster = new BenchCluster(directory, settings);
     const ids = Array.from({ length: nodes }, (_, i) => `n${i + 1}`);
+    const byId = new Map(ids.map((id, i) => [id, typeof settings === "function" ? settings(i) : settings]));
+    const cluster = new BenchCluster(directory, byId, launcher);
     try {
       await Promise.all(ids.map((id) => cluster.startNode(id)));
       await cluster.settled();
@@ -78,15 +85,15 @@ export class BenchCluster {
     const directory = join(this.#directory, id);
     // For a missing directory, the server would start with empty storage.
     mkdirSync(directory, { recursive: true });
-    const settings = [`node.id=${id}`, ...this.#settings];
-    const server = await ServerProcess.start(directory, settings, allCores);
+    const settings = [`node.id=${id}`, ...SETTINGS, ...this.#settings.get(id)!];
+    const server = await ServerProcess.start(directory, settings, allCores, this.#launcher);
     this.#nodes.set(id, { id, server, wire: new Wire(server.endpoint) });
   }
 
-  async kill(id: string): Promise<void> {
+  async kill(id: string, signal?: "SIGTERM"): Promise<void> {
     const { server, wire } = this.node(id);
     this.#nodes.delete(id);
-    await server.kill();
+    await server.kill(signal);
     wire.close();
   }
 
@@ -121,8 +128,8 @@ export class BenchCluster {
     return this.nodes.reduce((sum, { server }) => sum + server.cpuSeconds(), 0);
   }
 
-  async close(): Promise<void> {
-    await Promise.all(this.nodes.map(({ id }) => this.kill(id)));
+  async close(signal?: "SIGTERM"): Promise<void> {
+    await Promise.all(this.nodes.map(({ id }) => this.kill(id, signal)));
   }
 }
 

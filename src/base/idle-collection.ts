@@ -5,7 +5,7 @@
 import { performance } from "node:perf_hooks";
 
 const CHECK_MS = 1000;
-/** Share of its time for which a thread must be busy to count as working. */
+/** Share of a core that a thread must use to count as working. On a crowded machine, the elapsed time would count its waits for a core too. */
 const WORK_MIN = 0.05;
 /** V8 returns a part of the memory to the system only after a second collection. */
 const COLLECTIONS = 2;
@@ -19,12 +19,12 @@ const PAUSE_FACTOR = 30;
 export function collectWhenIdle(): void {
   const { gc } = globalThis;
   if (gc === undefined) return;
-  let last = performance.eventLoopUtilization();
+  let last = process.threadCpuUsage();
   let left = 0;
   let nextMs = 0;
   setInterval(() => {
-    const { utilization } = performance.eventLoopUtilization(last);
-    if (utilization >= WORK_MIN) left = COLLECTIONS;
+    const { user, system } = process.threadCpuUsage(last);
+    if ((user + system) / 1000 >= WORK_MIN * CHECK_MS) left = COLLECTIONS;
     else if (left > 0 && performance.now() >= nextMs) {
       left--;
       const startMs = performance.now();
@@ -32,6 +32,6 @@ export function collectWhenIdle(): void {
       nextMs = performance.now() + PAUSE_FACTOR * (performance.now() - startMs);
     }
     // Does not count the collection itself as work.
-    last = performance.eventLoopUtilization();
+    last = process.threadCpuUsage();
   }, CHECK_MS).unref();
 }

@@ -38,3 +38,7 @@ export function afterShared(delayMs: number, run: () => void): () => void {
     if (timers.get(dueMs)?.timer === timer) timers.delete(dueMs);
   };
 }
+
+export function pauseShared(delayMs: number): Promise<void> {
+  return new Promise((resolve) => void afterShared(delayMs, resolve));
+}

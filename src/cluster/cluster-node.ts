@@ -291,6 +291,7 @@ export class ClusterNode implements Cluster {
 
   changed(): void {
     this.#report.send(this.#joined);
+    this.#report.updateMetrics(this.#joined);
     this.#noteNews();
   }
 
@@ -322,13 +323,16 @@ export class ClusterNode implements Cluster {
       this.#transport.links.stoodStill(lateMs);
       this.#ticker.alert();
     }
-    this.#transport.chooseBridges(nowMs);
+    const hasDetours = this.#transport.hasDetours || this.#cutLinks.isCut;
+    if (!leadership.isSettled || hasDetours || members.isAnyLate(nowMs)) this.#ticker.alert();
+    // Nodes, links and owners stay as they are while the cluster is quiet. The probe reviews them anyway.
+    const reviews = !this.#ticker.isQuiet() || nowMs >= this.#probeAtMs;
+    if (reviews) this.#transport.chooseBridges(nowMs);
     const isBeat = nowMs >= leadership.dueMs;
     leadership.tick();
     if (isBeat || nowMs >= this.#report.dueMs) {
       if (this.#report.send(leadership)) this.#noteNews();
-      this.#outages.see(this.operations.status(), nowMs);
-      this.#cutLinks.check(this.#members.alive(nowMs), nowMs);
+      if (reviews) this.#review(leadership, nowMs);
     }
     if (nowMs >= this.#probeAtMs) void this.#probe(leadership, nowMs);
     this.#host.partitions.follow(
@@ -336,15 +340,19 @@ export class ClusterNode implements Cluster {
       members.likelyToMove(nowMs),
       (partition) => members.logEnd(partition, nowMs),
     );
-    this.#noteLiving(nowMs);
+    if (reviews) this.#noteLiving(nowMs);
     if (leadership.isLeader && this.#placer.isDue(nowMs)) {
       void leadership.adjustVoters(this.#members.electorate(nowMs));
       void this.#placer.place(nowMs, leadership);
     }
-    const isBridged = this.#transport.links.bridges.size > 0;
-    if (!leadership.isSettled || isBridged || members.isAnyLate(nowMs)) this.#ticker.alert();
     // Leaves time for the leader's heartbeat, with which the next report should go.
     return Math.min(leadership.dueMs, this.#report.dueMs + TICK_MS);
+  }
+
+  #review(leadership: Leadership, nowMs: number): void {
+    this.#report.updateMetrics(leadership);
+    this.#outages.see(this.operations.status(), nowMs);
+    this.#cutLinks.check(this.#members.alive(nowMs), nowMs);
   }
 
   /** Looks for what no message reports, and does the leader's chores. */

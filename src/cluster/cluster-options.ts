@@ -27,7 +27,7 @@ export interface ClusterOptions {
 export interface ClusterWatcher {
   /** Called for each call that goes to another node. */
   callForwarded(): void;
-  /** Called several times a second. */
+  /** Called after each change, and at least every few seconds. */
   clusterSeen(view: ClusterView): void;
 }
 

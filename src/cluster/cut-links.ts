@@ -29,7 +29,12 @@ export class CutLinks {
     this.#options = options;
   }
 
-  /** Called several times a second. */
+  /** Whether the last check has found a cut. */
+  get isCut(): boolean {
+    return this.#dueMs !== undefined;
+  }
+
+  /** Called several times a second after a report has changed, and while a link is cut. */
   check(alive: readonly NodeReport[], nowMs: number): void {
     const { config, log, moveLeaders } = this.#options;
     const ends = alive.filter((node) => cutFrom(node, alive).length > 0);

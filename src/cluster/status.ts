@@ -93,7 +93,7 @@ export function statusOf(
 export class Outages {
   readonly #sinceMs = new Map<number, number>();
 
-  /** Called several times a second. */
+  /** Called several times a second while the status changes. */
   see({ partitions, nodes }: ClusterStatus, nowMs: number): void {
     const troubled = nodes.filter(({ trouble }) => trouble !== undefined).map(({ id }) => id);
     partitions.forEach(({ isOpen, owner }, partition) => {

@@ -207,6 +207,7 @@ export function createPool(options: KernelOptions, data: KernelData, inputs: Poo
     storage,
     memory,
     historyBytes: () => pool.retention.usage.bytes,
+    durable: () => listener.get().cluster().durable(config.partitions.count),
     refusesChanges: () => health.changeRefusal() !== undefined,
     announce: (refusals) => pool.threads.set({ kind: "growth-refusals", refusals }),
   });

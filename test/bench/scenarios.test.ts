@@ -8,6 +8,7 @@ import { afterAll, expect, test, vi } from "vitest";
 import { measureCaxton } from "../../bench/scenarios/tasks.ts";
 import { withCaxtonCounters } from "../../bench/harness/caxton-counters.ts";
 import type { Report } from "../../bench/harness/report.ts";
+import { LAUNCHER } from "../../bench/harness/server-process.ts";
 import { measureCounters } from "../../bench/scenarios/peer-restate.ts";
 import { measureProgram, withCaxtonPrograms } from "../../bench/scenarios/peer-workerd.ts";
 
@@ -236,6 +237,13 @@ test("measures what standbys read, and a takeover", async () => {
   const report = await bench("standbys", ...flags, "--storage", "jetstream-fast");
   expectFigures(report, ["read_bytes_per_round", "written_bytes_per_round", "takeover_ms"]);
   expect(report.figures["verified_actors"]).toBe(300);
+});
+
+test("measures an idle cluster beside another one", async () => {
+  const flags = ["--partitions", "4", "--settle-seconds", "0", "--seconds", "3"];
+  const report = await bench("idle-cluster", ...flags, "--before", LAUNCHER);
+  expectFigures(report, ["nodes_cpu_percent", "nats_cpu_percent", "before_cpu_percent"]);
+  expect(report.ratios["to_before"]).toBeGreaterThan(0);
 });
 
 test("our side of a comparison with a peer, which is fetched for that alone", async () => {

@@ -90,9 +90,14 @@ export function hasNews(before: NodeReport | undefined, report: NodeReport): boo
     (before.trouble === undefined) !== (report.trouble === undefined) ||
     before.votersVersion !== report.votersVersion ||
     before.open.length !== report.open.length ||
-    before.caughtUp.join() !== report.caughtUp.join() ||
-    before.hears?.join() !== report.hears?.join()
+    before.open.some(([id], i) => id !== report.open[i]![0]) ||
+    differ(before.caughtUp, report.caughtUp) ||
+    differ(before.hears, report.hears)
   );
+}
+
+function differ<T>(one: readonly T[] = [], other: readonly T[] = []): boolean {
+  return one.length !== other.length || one.some((each, i) => each !== other[i]);
 }
 
 export class Members {

@@ -45,10 +45,10 @@ export class OwnReport {
 
   /** Returns whether the report has news. */
   send(leadership: Leadership): boolean {
-    const { config, clock, connection, watcher } = this.#options;
+    const { config, clock, connection } = this.#options;
     const { host, members, placement, transport, processId } = this.#parts;
     const nowMs = clock.monotonicMs();
-    const { open, caughtUp, opened, standbyLagMs } = host.partitions.summary();
+    const { open, caughtUp } = host.partitions.summary();
     const report: NodeReport = {
       id: config.node.id,
       processId,
@@ -70,7 +70,14 @@ export class OwnReport {
     const before = members.heard(report, nowMs, clock.wallMs());
     transport.post(EVERYONE, { kind: "report", report });
     this.dueMs = nowMs + REPORT_MS;
-    const alive = members.alive(nowMs);
+    return hasNews(before, report);
+  }
+
+  updateMetrics(leadership: Leadership): void {
+    const { config, clock, watcher } = this.#options;
+    const { host, members, placement } = this.#parts;
+    const { open, caughtUp, opened, standbyLagMs } = host.partitions.summary();
+    const alive = members.alive(clock.monotonicMs());
     watcher.clusterSeen({
       nodes: alive.length,
       isLeader: leadership.isLeader,
@@ -79,9 +86,8 @@ export class OwnReport {
       partitionsOpened: opened,
       standbys: caughtUp.length,
       standbyLagMs,
-      placementVersion: report.tableVersion,
+      placementVersion: placement.version,
       ...shortfallOf(alive, config),
     });
-    return hasNews(before, report);
   }
 }

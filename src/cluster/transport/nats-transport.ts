@@ -218,7 +218,12 @@ export class NatsTransport implements Transport {
     for (const { to, reject } of this.pending.takeAll(isLost)) reject(unanswered(to));
   }
 
-  /** Called several times a second. After a change of route, reports name the earlier requests at once, so that the lost ones fail. */
+  /** Whether a bridge is in use, or requests remain from before a change of route. */
+  get hasDetours(): boolean {
+    return this.links.bridges.size + this.rerouted.size > 0;
+  }
+
+  /** Called several times a second, unless the cluster is quiet. After a change of route, reports name the earlier requests at once, so that the lost ones fail. */
   chooseBridges(nowMs: number): void {
     // A call in an open batch would take the new route, ahead of the retries.
     this.batches.flush();

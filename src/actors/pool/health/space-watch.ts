@@ -6,6 +6,7 @@
  * 2. The reserve is a share of the whole space. It does not follow the load. Each node measures its own space.
  * 3. The history counts as free for the refusals, because it is deleted when a write needs its space.
  * 4. Nothing is refused here without any free space. A write must fail then, because that makes the node unready and moves its partitions.
+ * 5. While space is ample and no log grows, most checks read only the disk's free space, because measuring a NATS storage takes several requests.
  */
 import { GIB, MIB } from "../../../base/quantities/units.ts";
 import { segmentBytesOf, type Storage, type StorageSpace } from "../../../storage/index.ts";
@@ -19,6 +20,9 @@ const SCARCE_RESERVES = 2;
 /** New actors are accepted again when this many reserves are free. */
 const RECOVERED_RESERVES = 1.25;
 
+/** Number of checks in a row that may skip the measurement. Other programs can fill a NATS account too. */
+const SKIPS_MAX = 4;
+
 const BOUNDS: Readonly<Record<StorageSpace["boundBy"], { name: string; fix: string }>> = {
   disk: { name: "the disk", fix: "enlarge the disk" },
   account: { name: "the NATS account", fix: "raise the account's limit" },
@@ -26,10 +30,12 @@ const BOUNDS: Readonly<Record<StorageSpace["boundBy"], { name: string; fix: stri
 };
 
 export interface SpacePorts {
-  readonly storage: Pick<Storage, "space" | "freeReusable">;
+  readonly storage: Pick<Storage, "space" | "bytesFree" | "freeReusable">;
   /** The setting `storage.sizeBytesMax`. */
   readonly logBytesMax: number;
   historyBytes(): number;
+  /** Returns the numbers of the newest durable frames of all partitions, or undefined if one is unknown. */
+  readonly durable: () => readonly number[] | undefined;
 }
 
 export class SpaceWatch {
@@ -42,6 +48,8 @@ export class SpaceWatch {
   refusesSends = false;
   readonly #ports: SpacePorts;
   #isNearReserve = false;
+  /** Set if the last measurement has found ample space. */
+  #ample: { readonly frames: string; readonly scarceBytes: number; skips: number } | undefined;
 
   constructor(ports: SpacePorts) {
     this.#ports = ports;
@@ -49,6 +57,9 @@ export class SpaceWatch {
 
   async check(): Promise<void> {
     const ports = this.#ports;
+    const [frames, ample] = [ports.durable()?.join(), this.#ample];
+    const isUnchanged = ample !== undefined && ample.frames === frames && ample.skips++ < SKIPS_MAX;
+    if (isUnchanged && (await ports.storage.bytesFree()) >= ample.scarceBytes) return;
     // Files that wait for reuse count as used, and nothing else frees them while sends are refused.
     if (this.#isNearReserve) await ports.storage.freeReusable?.();
     this.measured = await ports.storage.space();
@@ -68,5 +79,7 @@ export class SpaceWatch {
       bytesFree < scarceBytes
         ? `${name} has ${Math.floor(bytesFree / MIB)} MiB free, and the node needs ${Math.ceil(reserveBytes / MIB)} MiB in reserve: delete data, or ${fix}`
         : undefined;
+    const isAmple = this.warning === undefined && frames !== undefined;
+    this.#ample = isAmple ? { frames, scarceBytes, skips: 0 } : undefined;
   }
 }

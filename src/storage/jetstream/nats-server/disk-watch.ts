@@ -11,7 +11,7 @@
 import { statfs } from "node:fs/promises";
 import type { Logger } from "../../../base/log/log.ts";
 import { GIB, MIB } from "../../../base/quantities/units.ts";
-import { afterShared } from "../../../base/shared-timers.ts";
+import { pauseShared } from "../../../base/shared-timers.ts";
 
 export interface DiskWatchOptions {
   readonly directory: string;
@@ -68,8 +68,7 @@ export class DiskWatch {
 
   async #poll(): Promise<void> {
     for (;;) {
-      const delayMs = this.bytesFree > AMPLE_BYTES ? AMPLE_POLL_MS : POLL_MS;
-      await new Promise<void>((resolve) => afterShared(delayMs, resolve));
+      await pauseShared(this.bytesFree > AMPLE_BYTES ? AMPLE_POLL_MS : POLL_MS);
       if (this.#isClosed) return;
       await this.#measure();
     }

@@ -1,5 +1,5 @@
 /** Detects that a nats-server hangs. A slow server does not count as hanging. */
-import { setTimeout as delay } from "node:timers/promises";
+import { pauseShared } from "../../../base/shared-timers.ts";
 import type { NatsProcess } from "./nats-process.ts";
 
 export type Watched = Pick<NatsProcess, "answers" | "hasEnded">;
@@ -17,7 +17,7 @@ export async function hangs(process: Watched, silentMsMax: number): Promise<bool
   let unanswered = 0;
   while (!process.hasEnded && unanswered < SILENT_TRIES) {
     unanswered = (await process.answers(tryMs)) ? 0 : unanswered + 1;
-    if (unanswered === 0) await delay(Math.min(PAUSE_MS, tryMs), undefined, { ref: false });
+    if (unanswered === 0) await pauseShared(Math.min(PAUSE_MS, tryMs));
   }
   return !process.hasEnded;
 }
