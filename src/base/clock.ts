@@ -13,6 +13,12 @@ export const systemClock: Clock = {
   monotonicMs: () => performance.now(),
 };
 
+/** Returns the CPU time that this thread has used. Unlike the time for which it is busy, that leaves out its waits for a core. */
+export function threadCpuMs(): number {
+  const { user, system } = process.threadCpuUsage();
+  return (user + system) / 1000;
+}
+
 /** Returns a clock that is ahead by the first number of `skippedMs`. Threads share that number, and tests of agents raise it. */
 export function skipping(clock: Clock, skippedMs: Float64Array | undefined): Clock {
   if (skippedMs === undefined) return clock;

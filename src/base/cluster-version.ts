@@ -112,6 +112,8 @@ export const SINCE = {
   cancelledRetries: 12,
   /** A failure after the reply or in a retry leaves a dead letter whatever its code, because no sender gets it. So does an error status in a retry. */
   lettersAfterReplies: 12,
+  /** A quiet node sends a short beat in place of an unchanged report and a heartbeat. */
+  beats: 12,
 } as const;
 
 export type ClusterFeature = keyof typeof SINCE;

@@ -3,9 +3,10 @@
  * idle thread would keep the garbage of a burst, often 100 MB, and the memory of dropped WebAssembly instances.
  */
 import { performance } from "node:perf_hooks";
+import { threadCpuMs } from "./clock.ts";
 
 const CHECK_MS = 1000;
-/** Share of a core that a thread must use to count as working. On a crowded machine, the elapsed time would count its waits for a core too. */
+/** Share of a core that a thread must use to count as working. */
 const WORK_MIN = 0.05;
 /** V8 returns a part of the memory to the system only after a second collection. */
 const COLLECTIONS = 2;
@@ -19,12 +20,11 @@ const PAUSE_FACTOR = 30;
 export function collectWhenIdle(): void {
   const { gc } = globalThis;
   if (gc === undefined) return;
-  let last = process.threadCpuUsage();
+  let lastCpuMs = threadCpuMs();
   let left = 0;
   let nextMs = 0;
   setInterval(() => {
-    const { user, system } = process.threadCpuUsage(last);
-    if ((user + system) / 1000 >= WORK_MIN * CHECK_MS) left = COLLECTIONS;
+    if (threadCpuMs() - lastCpuMs >= WORK_MIN * CHECK_MS) left = COLLECTIONS;
     else if (left > 0 && performance.now() >= nextMs) {
       left--;
       const startMs = performance.now();
@@ -32,6 +32,6 @@ export function collectWhenIdle(): void {
       nextMs = performance.now() + PAUSE_FACTOR * (performance.now() - startMs);
     }
     // Does not count the collection itself as work.
-    last = process.threadCpuUsage();
+    lastCpuMs = threadCpuMs();
   }, CHECK_MS).unref();
 }

@@ -37,6 +37,7 @@ import { checkSharedSettings } from "./shared-settings.ts";
 import { Outages } from "./status.ts";
 import { RELEASE_MS_MAX, Takeovers } from "./takeovers.ts";
 import { TICK_MS, Ticker } from "./ticker.ts";
+import { isPulse } from "./transport/beats.ts";
 import { NatsTransport } from "./transport/nats-transport.ts";
 import type { NodeMessage } from "./transport/node-messages.ts";
 
@@ -111,7 +112,7 @@ export class ClusterNode implements Cluster {
       outdated: (error) => this.#giveUp(error),
     }));
     const parts = { host, members, placement, transport };
-    this.#report = new OwnReport(options, { ...parts, processId });
+    this.#report = new OwnReport(options, { ...parts, processId, ticker: this.#ticker });
     this.#takeovers = new Takeovers(options, { ...parts, partitions: host.partitions });
     this.#cutLinks = new CutLinks(options);
     this.operations = new ClusterOperations(options, {
@@ -172,7 +173,10 @@ export class ClusterNode implements Cluster {
       log,
       tableTerm: this.#placement.table?.term ?? 0,
       slownessMs: () => this.#members.slownessMs(clock.monotonicMs()),
-      post: (to, message) => this.#transport.post(to, { kind: "election", message }),
+      post: (to, message) => {
+        if (isPulse(message) && this.#ticker.isQuiet()) this.#report.pulse = { to, message };
+        else this.#transport.post(to, { kind: "election", message });
+      },
     });
     this.#tickedAtMs = clock.monotonicMs();
     this.#ticker.tickNow();
@@ -328,9 +332,8 @@ export class ClusterNode implements Cluster {
     // Nodes, links and owners stay as they are while the cluster is quiet. The probe reviews them anyway.
     const reviews = !this.#ticker.isQuiet() || nowMs >= this.#probeAtMs;
     if (reviews) this.#transport.chooseBridges(nowMs);
-    const isBeat = nowMs >= leadership.dueMs;
     leadership.tick();
-    if (isBeat || nowMs >= this.#report.dueMs) {
+    if (this.#report.pulse !== undefined || nowMs >= this.#report.dueMs) {
       if (this.#report.send(leadership)) this.#noteNews();
       if (reviews) this.#review(leadership, nowMs);
     }
@@ -404,6 +407,12 @@ export class ClusterNode implements Cluster {
   // --- Messages of other nodes --------------------------------------------------------------------------
 
   #received(from: string, message: NodeMessage): void {
+    // The sender may be another node with this id, which needs the report to notice that.
+    if (message.kind === "report-wanted") {
+      this.#ticker.alert();
+      if (this.#leadership !== undefined) this.#report.send(this.#leadership);
+      return;
+    }
     if (from === this.#self) {
       // Messages to all nodes come back to their sender.
       if (message.kind === "report") this.#checkOwn(message.report);
@@ -441,11 +450,9 @@ export class ClusterNode implements Cluster {
    */
   #electing(from: string, message: Message): void {
     if (this.#leadership === undefined) return;
+    if (!isPulse(message)) this.#ticker.alert();
     this.#leadership.received(from, message);
-    if (message.kind !== "heartbeat" && message.kind !== "heard") this.#ticker.alert();
-    if (message.kind !== "heartbeat" || !this.#ticker.isQuiet()) return;
-    this.#report.dueMs = this.#tickedAtMs;
-    this.#ticker.tickNow();
+    if (this.#report.pulse !== undefined) this.#ticker.tickNow();
   }
 
   /** Notices another node with the id of this one. A starting node ends. Of two running nodes, one gives up. */

@@ -4,10 +4,11 @@
  */
 import { type IntervalHistogram, monitorEventLoopDelay, performance } from "node:perf_hooks";
 import { Gauge, type Registry } from "prom-client";
+import { threadCpuMs } from "../../base/clock.ts";
 import { afterShared } from "../../base/shared-timers.ts";
 
 const CHECK_MS = 200;
-/** Share of its time for which the thread must be busy to count as working. */
+/** Share of a core that the thread must use to count as working. */
 const WORK_MIN = 0.1;
 
 /** The statistics that prom-client has by default. Each is in nanoseconds. */
@@ -26,7 +27,7 @@ export class EventLoopMetrics {
   readonly #longest: Gauge;
   readonly #statistics: readonly (readonly [Gauge, (delays: IntervalHistogram) => number])[];
   #checkedAtMs = performance.now();
-  #utilization = performance.eventLoopUtilization();
+  #cpuMs = 0;
   /** Longest delay since the last scrape, as of the last check. */
   #longestMs = 0;
   #cancel = afterShared(CHECK_MS, () => this.#check());
@@ -63,13 +64,13 @@ export class EventLoopMetrics {
   }
 
   #check(): void {
-    const [nowMs, before] = [performance.now(), this.#utilization];
+    const [nowMs, cpuMs] = [performance.now(), threadCpuMs()];
     const lateMs = nowMs - this.#checkedAtMs - CHECK_MS;
     this.#longestMs = Math.max(this.#longestMs, lateMs, this.#delays.max / 1e6);
     this.#checkedAtMs = nowMs;
-    this.#utilization = performance.eventLoopUtilization();
-    const { utilization } = performance.eventLoopUtilization(this.#utilization, before);
-    if (utilization < WORK_MIN) this.#delays.disable();
+    const workedMs = cpuMs - this.#cpuMs;
+    this.#cpuMs = cpuMs;
+    if (workedMs < WORK_MIN * CHECK_MS) this.#delays.disable();
     // Without a reset, the sampler would count its whole pause as a delay.
     else if (this.#delays.enable()) this.#delays.reset();
     this.#cancel = afterShared(CHECK_MS, () => this.#check());

@@ -7,6 +7,8 @@ import type { Leadership } from "../leadership.ts";
 import type { NewestTable } from "../placement/newest-table.ts";
 import { EVERYONE } from "../raft/messages.ts";
 import { shortfallOf } from "../status.ts";
+import type { Ticker } from "../ticker.ts";
+import type { Pulse } from "../transport/beats.ts";
 import type { NatsTransport } from "../transport/nats-transport.ts";
 import { hasNews, type Members, type NodeReport, REPORT_MS } from "./members.ts";
 
@@ -16,6 +18,7 @@ export interface OwnReportParts {
   readonly placement: NewestTable;
   readonly transport: NatsTransport;
   readonly processId: number;
+  readonly ticker: Pick<Ticker, "isQuiet">;
 }
 
 export class OwnReport {
@@ -25,6 +28,8 @@ export class OwnReport {
   isDiskFull = false;
   /** When the next report is due. 0 before the first one. */
   dueMs = 0;
+  /** A message of the election that goes with the next report. */
+  pulse: { readonly to: string; readonly message: Pulse } | undefined;
   readonly #options: ClusterOptions;
   readonly #parts: OwnReportParts;
   #number = 0;
@@ -46,7 +51,7 @@ export class OwnReport {
   /** Returns whether the report has news. */
   send(leadership: Leadership): boolean {
     const { config, clock, connection } = this.#options;
-    const { host, members, placement, transport, processId } = this.#parts;
+    const { host, members, placement, transport, processId, ticker } = this.#parts;
     const nowMs = clock.monotonicMs();
     const { open, caughtUp } = host.partitions.summary();
     const report: NodeReport = {
@@ -68,8 +73,12 @@ export class OwnReport {
       caughtUp,
     };
     const before = members.heard(report, nowMs, clock.wallMs());
-    transport.post(EVERYONE, { kind: "report", report });
+    const { pulse } = this;
+    this.pulse = undefined;
     this.dueMs = nowMs + REPORT_MS;
+    if (ticker.isQuiet() && transport.postBeat(report, pulse?.message)) return false;
+    transport.post(EVERYONE, { kind: "report", report });
+    if (pulse !== undefined) transport.post(pulse.to, { kind: "election", message: pulse.message });
     return hasNews(before, report);
   }
 

@@ -23,7 +23,9 @@ import type { SeededRandom } from "../../base/random.ts";
 import { Throttle } from "../../base/throttle.ts";
 import { maxPayloadOf } from "../../base/nats/max-payload.ts";
 import type { ClusterOptions } from "../cluster-options.ts";
+import type { NodeReport } from "../membership/members.ts";
 import { EVERYONE } from "../raft/messages.ts";
+import { Beats, isBeat, type Pulse } from "./beats.ts";
 import { CallBatches } from "./call-batches.ts";
 import {
   type CallContent,
@@ -88,6 +90,7 @@ export class NatsTransport implements Transport {
   private readonly handler: TransportHandler;
   private readonly subscriptions: readonly Subscription[];
   private readonly batches: CallBatches;
+  private readonly beats = new Beats();
   private readonly joiner = new PartJoiner();
   private readonly pacer = new Pacer({
     publish: (to, part) => this.publishPart(to, part),
@@ -136,8 +139,20 @@ export class NatsTransport implements Transport {
   }
 
   post(to: string, message: NodeMessage): void {
+    if (message.kind === "report") this.beats.sent(message.report);
     const awaited = message.kind === "report" ? this.awaited() : undefined;
     this.send(to, { type: "message", message, ...(awaited !== undefined && { awaited }) });
+  }
+
+  /** Sends a report to all nodes in its short form. Returns false if only a full report will do, for example because it must name requests. */
+  postBeat(report: NodeReport, pulse: Pulse | undefined): boolean {
+    const isPlain = this.pending.isEmpty && !this.hasDetours;
+    if (!isPlain || !supports(this.handler.clusterVersion(), "beats")) return false;
+    const beat = this.beats.encode(report, pulse);
+    if (beat === undefined) return false;
+    this.batches.flush();
+    this.publishPart(EVERYONE, beat);
+    return true;
   }
 
   private awaited(): Map<string, number[]> | undefined {
@@ -288,6 +303,7 @@ export class NatsTransport implements Transport {
   /** An exception would end the NATS client's loop, so a message that can't be handled is logged. */
   private arrived(data: Uint8Array): void {
     try {
+      if (isBeat(data)) return this.handleBeat(data);
       const bytes = this.joiner.add(data);
       if (bytes === undefined) return;
       const envelope = decodeEnvelope(bytes, this.options.config.partitions.count);
@@ -304,6 +320,16 @@ export class NatsTransport implements Transport {
     }
   }
 
+  private handleBeat(data: Uint8Array): void {
+    const beat = this.beats.decode(data);
+    if (beat === undefined) return;
+    const { from, report, pulse } = beat;
+    if (report === undefined) return this.post(from, { kind: "report-wanted" });
+    this.links.reported(from, report.hears, true, this.options.clock.monotonicMs());
+    this.handler.received(from, { kind: "report", report });
+    if (pulse !== undefined) this.handler.received(from, { kind: "election", message: pulse });
+  }
+
   private handle(envelope: Envelope): void {
     if (envelope.type !== "message") {
       const calls = envelope.type === "batch" ? envelope.calls : [envelope];
@@ -315,6 +341,7 @@ export class NatsTransport implements Transport {
     if (message.kind === "report" && from !== this.self) {
       const nowMs = this.options.clock.monotonicMs();
       this.links.reported(from, message.report.hears, relayTo === undefined, nowMs);
+      this.beats.received(message.report);
     }
     // A failure must not overtake the answer.
     const awaited = this.bypassesBacklog(from) ? undefined : envelope.awaited;

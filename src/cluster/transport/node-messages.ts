@@ -26,6 +26,8 @@ import type { Message } from "../raft/messages.ts";
 export type NodeMessage =
   | { readonly kind: "election"; readonly message: Message }
   | { readonly kind: "report"; readonly report: NodeReport }
+  /** Answers a beat whose full report this node lacks. See beats.ts. */
+  | { readonly kind: "report-wanted" }
   | { readonly kind: "table"; readonly table: StampedTable }
   /** Names a node that an operator has removed. Needs cluster version 2. */
   | { readonly kind: "forget"; readonly node: string }
