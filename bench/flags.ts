@@ -217,7 +217,7 @@ const before = {
 export const idleCluster = {
   before: { type: "string", default: "", describe: "commit or launcher to compare with" },
   partitions: { type: "number", default: 16 },
-  settleSeconds: { type: "number", default: 30, describe: "wait before the measurement" },
+  settleSeconds: { type: "number", default: 120, describe: "wait for the first checkpoints" },
   sharedNats: { type: "boolean", default: false, describe: "one nats-server for all nodes" },
 } as const;
 

@@ -174,7 +174,13 @@ const SCENARIOS = [
     standbys,
     "shared",
   ),
-  scenario("idle-cluster", "CPU time of three idle nodes", flags.idleCluster, idleCluster, "shared"),
+  scenario(
+    "idle-cluster",
+    "CPU time of three idle nodes",
+    flags.idleCluster,
+    idleCluster,
+    "shared",
+  ),
   scenario("upgrade", "actors keep their variables under new code", flags.upgrade, upgrade),
   scenario("history", "past turns, and a search of actors", flags.history, history, "shared"),
   scenario(

@@ -32,7 +32,11 @@ export class BenchCluster {
   readonly #launcher: string;
   readonly #nodes = new Map<string, BenchNode>();
 
-  private constructor(directory: string, settings: ReadonlyMap<string, readonly string[]>, launcher: string) {
+  private constructor(
+    directory: string,
+    settings: ReadonlyMap<string, readonly string[]>,
+    launcher: string,
+  ) {
     this.#directory = directory;
     this.#settings = settings;
     this.#launcher = launcher;
@@ -59,7 +63,9 @@ export class BenchCluster {
     launcher = LAUNCHER,
   ): Promise<BenchCluster> {
     const ids = Array.from({ length: nodes }, (_, i) => `n${i + 1}`);
-    const byId = new Map(ids.map((id, i) => [id, typeof settings === "function" ? settings(i) : settings]));
+    const byId = new Map(
+      ids.map((id, i) => [id, typeof settings === "function" ? settings(i) : settings]),
+    );
     const cluster = new BenchCluster(directory, byId, launcher);
     try {
       await Promise.all(ids.map((id) => cluster.startNode(id)));

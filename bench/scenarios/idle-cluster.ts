@@ -37,13 +37,19 @@ export async function idleCluster(
   options: IdleClusterOptions,
 ): Promise<Pick<Report, "figures" | "ratios">> {
   const { before, seconds, say } = options;
-  if (options.nats.length > 0) throw new Error("starts its own nats-servers, so takes no --storage");
+  if (options.nats.length > 0)
+    throw new Error("starts its own nats-servers, so takes no --storage");
   const launchers = new Map([["", LAUNCHER]]);
   if (before !== "") launchers.set("before_", existsSync(before) ? before : launcherOf(before));
   await using running = new AsyncDisposableStack();
   const clusters: IdleCluster[] = [];
   for (const [prefix, launcher] of launchers) {
-    const started = await start(join(options.directory, `${prefix}nodes`), launcher, options, running);
+    const started = await start(
+      join(options.directory, `${prefix}nodes`),
+      launcher,
+      options,
+      running,
+    );
     const { wire } = started.cluster.nodes[0]!;
     await deployCounter(wire, "small");
     await count(wire, 0, 1);

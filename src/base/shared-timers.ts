@@ -10,7 +10,10 @@ const GRID_MS_MAX = 1000;
 /** A system timer may fire this much too early. Work that it has run must not be due again at once. */
 const EARLY_MS_MAX = 2;
 
-const timers = new Map<number, { readonly runs: Set<() => void>; readonly timer: NodeJS.Timeout }>();
+const timers = new Map<
+  number,
+  { readonly runs: Set<() => void>; readonly timer: NodeJS.Timeout }
+>();
 
 /** Returns the last multiple of the delay, or of a second for longer delays, that comes within the delay. Leaves at least half of the delay. */
 export function sharedDueMs(nowMs: number, delayMs: number): number {

@@ -23,7 +23,13 @@ import { createAnswer } from "./answers.ts";
 import type { ClusterOptions } from "./cluster-options.ts";
 import { CutLinks } from "./cut-links.ts";
 import { Leadership } from "./leadership.ts";
-import { hasNews, mayHaveLostRequests, Members, type NodeReport, REPORT_MS } from "./membership/members.ts";
+import {
+  hasNews,
+  mayHaveLostRequests,
+  Members,
+  type NodeReport,
+  REPORT_MS,
+} from "./membership/members.ts";
 import { canElect } from "./membership/next-voters.ts";
 import { OwnReport } from "./membership/own-report.ts";
 import { MessageWatch } from "./message-watch.ts";
@@ -86,6 +92,8 @@ export class ClusterNode implements Cluster {
   #probeAtMs = 0;
   #takeoversAtMs = 0;
   #sweepAtMs = 0;
+  /** Shows a starting node that it is not alone, before the report that it has asked for arrives. */
+  #hasHeardBeat = false;
   /** Nodes that lived at the last tick. */
   #living: ReadonlySet<string> = new Set();
 
@@ -108,6 +116,7 @@ export class ClusterNode implements Cluster {
       answer,
       clusterVersion: () => placement.clusterVersion,
       received: (from, message) => this.#received(from, message),
+      lacksReport: (from, process) => this.#askForReport(from, process),
       reconnected: () => this.#report.skipNumber(),
       outdated: (error) => this.#giveUp(error),
     }));
@@ -160,6 +169,7 @@ export class ClusterNode implements Cluster {
     await pause(scheduler, LISTEN_MS);
     this.#checkMember();
     const isAlone = (): boolean =>
+      !this.#hasHeardBeat &&
       this.#members.alive(clock.monotonicMs()).every(({ id }) => id === this.#self);
     await checkSharedSettings(storage, config, isAlone);
     this.#placement.take(await readTable(storage));
@@ -407,20 +417,18 @@ export class ClusterNode implements Cluster {
   // --- Messages of other nodes --------------------------------------------------------------------------
 
   #received(from: string, message: NodeMessage): void {
-    // The sender may be another node with this id, which needs the report to notice that.
-    if (message.kind === "report-wanted") {
-      this.#ticker.alert();
-      if (this.#leadership !== undefined) this.#report.send(this.#leadership);
-      return;
-    }
     if (from === this.#self) {
       // Messages to all nodes come back to their sender.
-      if (message.kind === "report") this.#checkOwn(message.report);
+      if (message.kind === "report") this.#checkOwn(message.report.processId);
       return;
     }
     switch (message.kind) {
       case "report":
         this.#reported(message.report);
+        return;
+      case "report-wanted":
+        this.#ticker.alert();
+        if (this.#leadership !== undefined) this.#report.send(this.#leadership);
         return;
       case "election":
         return this.#electing(from, message.message);
@@ -455,8 +463,14 @@ export class ClusterNode implements Cluster {
     if (this.#report.pulse !== undefined) this.#ticker.tickNow();
   }
 
+  #askForReport(node: string, processId: number): void {
+    if (node === this.#self) return this.#checkOwn(processId);
+    this.#hasHeardBeat = true;
+    this.#transport.post(node, { kind: "report-wanted" });
+  }
+
   /** Notices another node with the id of this one. A starting node ends. Of two running nodes, one gives up. */
-  #checkOwn({ processId }: NodeReport): void {
+  #checkOwn(processId: number): void {
     const isRunning = this.#report.dueMs > 0;
     if (processId === this.#processId || (isRunning && processId < this.#processId)) return;
     this.#giveUp(usedId(this.#self));

@@ -13,7 +13,7 @@ const ALERT_MS = 1000;
 export class Ticker {
   readonly #time: Pick<ClusterOptions, "clock" | "scheduler">;
   readonly #tick: (nowMs: number, lateMs: number) => number;
-  /** Undefined before the first tick, during a tick, and after the last one. */
+  /** Undefined before the first tick. */
   #next: { readonly dueMs: number; readonly cancel: () => void } | undefined;
   #alertedAtMs = -Infinity;
 
@@ -41,13 +41,13 @@ export class Ticker {
   /** Ticks at once, in place of the next tick. The first call starts the loop. */
   tickNow(): void {
     const nowMs = this.#time.clock.monotonicMs();
-    const { dueMs = nowMs, cancel } = this.#next ?? {};
-    cancel?.();
-    this.#next = undefined;
-    const quietUntilMs = this.#tick(nowMs, nowMs - dueMs);
-    if (quietUntilMs === Infinity) return;
+    const quietUntilMs = this.#tick(nowMs, nowMs - (this.#next?.dueMs ?? nowMs));
+    if (quietUntilMs === Infinity) return this.#next?.cancel();
     // Timers count whole milliseconds, and may fire up to one too early.
-    this.#schedule(nowMs, this.isQuiet() ? Math.max(0, Math.ceil(quietUntilMs - nowMs)) + 1 : TICK_MS);
+    this.#schedule(
+      nowMs,
+      this.isQuiet() ? Math.max(0, Math.ceil(quietUntilMs - nowMs)) + 1 : TICK_MS,
+    );
   }
 
   #schedule(nowMs: number, delayMs: number): void {

@@ -2,7 +2,7 @@
  * Measures the delays of the main thread's event loop. The sampler of Node.js wakes the thread a hundred times a second, which would be most of
  * an idle node's CPU time. So it runs only while the thread works. At other times, the delay of a periodic check shows long stalls.
  */
-import { type IntervalHistogram, monitorEventLoopDelay, performance } from "node:perf_hooks";
+import { type Histogram, monitorEventLoopDelay, performance } from "node:perf_hooks";
 import { Gauge, type Registry } from "prom-client";
 import { threadCpuMs } from "../../base/clock.ts";
 import { afterShared } from "../../base/shared-timers.ts";
@@ -12,7 +12,7 @@ const CHECK_MS = 200;
 const WORK_MIN = 0.1;
 
 /** The statistics that prom-client has by default. Each is in nanoseconds. */
-const STATISTICS: Readonly<Record<string, (delays: IntervalHistogram) => number>> = {
+const STATISTICS: Readonly<Record<string, (delays: Histogram) => number>> = {
   min: ({ min }) => min,
   max: ({ max }) => max,
   mean: ({ mean }) => mean,
@@ -25,7 +25,7 @@ const STATISTICS: Readonly<Record<string, (delays: IntervalHistogram) => number>
 export class EventLoopMetrics {
   readonly #delays = monitorEventLoopDelay();
   readonly #longest: Gauge;
-  readonly #statistics: readonly (readonly [Gauge, (delays: IntervalHistogram) => number])[];
+  readonly #statistics: readonly (readonly [Gauge, (delays: Histogram) => number])[];
   #checkedAtMs = performance.now();
   #cpuMs = 0;
   /** Longest delay since the last scrape, as of the last check. */

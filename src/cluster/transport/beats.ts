@@ -18,6 +18,7 @@ export type Pulse = Extract<Message, { kind: "heartbeat" | "heard" }>;
 
 export interface Beat {
   readonly from: string;
+  readonly processId: number;
   /** Undefined if this node lacks the full report. */
   readonly report: NodeReport | undefined;
   readonly pulse: Pulse | undefined;
@@ -67,10 +68,11 @@ export class Beats {
     if (processId === this.#own?.report.processId && from === this.#own.report.id) return undefined;
     const full = this.#others.get(from);
     if (full?.processId !== processId || full.number !== bytes.readDoubleLE(16))
-      return { from, report: undefined, pulse: undefined };
+      return { from, processId, report: undefined, pulse: undefined };
     const kind = KINDS[bytes.readUInt16LE(4)];
     return {
       from,
+      processId,
       report: { ...full, number: bytes.readDoubleLE(8), wallMs: bytes.readDoubleLE(24) },
       pulse: kind && { kind, term: bytes.readDoubleLE(32), sentMs: bytes.readDoubleLE(40) },
     };

@@ -43,7 +43,8 @@ export type Envelope = Content & {
 
 /** Whether the content overtakes the parts that wait for its receiver. */
 export function isUrgent(content: Content): boolean {
-  if (content.type === "message") return ["report", "report-wanted", "election"].includes(content.message.kind);
+  if (content.type === "message")
+    return ["report", "report-wanted", "election"].includes(content.message.kind);
   return content.type === "request" ? content.kind === "receipt" : "isReceipt" in content;
 }
 

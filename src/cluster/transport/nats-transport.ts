@@ -323,8 +323,8 @@ export class NatsTransport implements Transport {
   private handleBeat(data: Uint8Array): void {
     const beat = this.beats.decode(data);
     if (beat === undefined) return;
-    const { from, report, pulse } = beat;
-    if (report === undefined) return this.post(from, { kind: "report-wanted" });
+    const { from, processId, report, pulse } = beat;
+    if (report === undefined) return this.handler.lacksReport(from, processId);
     this.links.reported(from, report.hears, true, this.options.clock.monotonicMs());
     this.handler.received(from, { kind: "report", report });
     if (pulse !== undefined) this.handler.received(from, { kind: "election", message: pulse });

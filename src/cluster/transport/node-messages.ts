@@ -115,6 +115,8 @@ export type Answer = <K extends NodeRequestKind>(
 /** Handles what other nodes send. */
 export interface TransportHandler {
   received(from: string, message: NodeMessage): void;
+  /** Called for a beat that repeats a report which this node has not received. */
+  lacksReport(from: string, processId: number): void;
   /** Called when the connection works again. Messages that were sent to this node meanwhile are lost. */
   reconnected(): void;
   readonly answer: Answer;

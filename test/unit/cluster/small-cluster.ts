@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate as settled } from "node:timers/promises";
 import { pino } from "pino";
-import type { PartitionHost, Role } from "../../../src/actors/pool/cluster-port.ts";
+import type { LogEndOf, PartitionHost, Role } from "../../../src/actors/pool/cluster-port.ts";
 import type { Config } from "../../../src/base/config/config-schema.ts";
 import { CaxtonError } from "../../../src/base/errors.ts";
 import { pause, type Scheduler } from "../../../src/base/scheduler.ts";
@@ -31,6 +31,11 @@ export interface SmallNode {
   clusterVersion?: number;
   /** The newest values that the node has given to its metrics. */
   view?: ClusterView;
+  /** Number of the newest frame of each partition that is open on this node. */
+  frame: number;
+  ticks: number;
+  /** The log ends that the node has given to its standbys at its last tick. */
+  logEndOf?: LogEndOf;
 }
 
 const PARTITIONS = 4;
@@ -53,7 +58,7 @@ export class SmallCluster {
   private timers: { atMs: number; run: () => void; of: SmallNode }[] = [];
 
   /** Starts a node. It joins the cluster while `run` lets the time pass. */
-  start(id: string, settings: Partial<Config["cluster"]> = {}): SmallNode {
+  start(id: string, settings: Partial<Config["cluster"]> = {}, frameBytesMax = 1): SmallNode {
     const open = new Set<number>();
     const flags = { isRunning: true, isCut: false, isDiskFull: false, hasFailed: false };
     const isUp = (): boolean => flags.isRunning && !flags.isCut;
@@ -81,9 +86,12 @@ export class SmallCluster {
           while (flags.isCut && before.size > open.size) await pause(scheduler, ANSWER_MS);
         },
         partition: () => ({ settled: async () => undefined, untilOpen: () => undefined }),
-        follow: () => undefined,
+        follow: (_share, _likelyToMove, logEndOf) => {
+          started.ticks++;
+          started.logEndOf = logEndOf;
+        },
         summary: () => ({
-          open: [...open].map((partition) => [partition, 1]),
+          open: [...open].map((partition) => [partition, started.frame]),
           caughtUp: withRole("standby", "next-owner"),
           opened: started.opened,
           standbyLagMs: 0,
@@ -106,7 +114,7 @@ export class SmallCluster {
         directory: join(this.directory, id),
         nats: { cluster: "default", durability: "durable" },
       },
-      limits: { effectsBytesMax: 1, frameBytesMax: 1 },
+      limits: { effectsBytesMax: 1, frameBytesMax },
     } as Config;
     const node = new ClusterNode(
       {
@@ -130,6 +138,8 @@ export class SmallCluster {
       node,
       open,
       opened: 0,
+      frame: 1,
+      ticks: 0,
       started: Promise.resolve(),
     });
     return Object.assign(started, { started: node.start() });

@@ -12,15 +12,20 @@ class Scene {
   historyBytes = 0;
   reusableBytes = 0;
   refusesChanges = false;
+  /** Number of the newest frame. Unknown by default, so that each check measures. */
+  frame: number | undefined;
+  diskBytesFree = Infinity;
   refusals: GrowthRefusals = {};
   readonly guard = new GrowthGuard({
     config: loadConfig({}),
     log: pino({ enabled: false }),
     storage: {
       space: async () => ({ ...this.space, bytesFree: this.space.bytesFree - this.reusableBytes }),
+      bytesFree: async () => this.diskBytesFree,
       freeReusable: async () => void (this.reusableBytes = 0),
     },
     memory: this.memory,
+    durable: () => (this.frame === undefined ? undefined : [this.frame]),
     historyBytes: () => this.historyBytes,
     refusesChanges: () => this.refusesChanges,
     announce: (refusals) => (this.refusals = refusals),
@@ -43,6 +48,16 @@ class Scene {
 test("warns before it refuses, and allows new actors again only with some space to spare", async () => {
   const states = ["fine", "warns", "warns", "no sends", "no actors", "warns"];
   expect(await new Scene().statesAt(129, 127, 65, 63, 79, 81)).toEqual(states);
+});
+
+test("measures an idle storage seldom, but at once when a log grows or the disk fills", async () => {
+  const scene = Object.assign(new Scene(), { frame: 1 });
+  const fine = Array.from({ length: 5 }, () => "fine");
+  expect(await scene.statesAt(999, 99, 99, 99, 99, 99, 999)).toEqual([...fine, "warns", "fine"]);
+  scene.frame++;
+  expect(await scene.statesAt(99, 999)).toEqual(["warns", "fine"]);
+  scene.diskBytesFree = 99 * MIB;
+  expect(await scene.statesAt(99)).toEqual(["warns"]);
 });
 
 test("keeps a share of the space in reserve, and refuses sends only at the very end", async () => {

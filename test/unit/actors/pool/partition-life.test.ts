@@ -196,6 +196,18 @@ describe("a standby", () => {
     expect(life).toMatchObject({ lagsSinceMs: 5100, isCaughtUp: true });
   });
 
+  test("reads nothing and does not lag while it has the newest reported frame", async () => {
+    const followTo = async (logEnd: number): Promise<number> => {
+      node.nowMs += 1000;
+      life.follow(logEnd);
+      await untilIdle();
+      return node.calls.length;
+    };
+    expect([await followTo(0), await followTo(0)]).toEqual([1, 1]);
+    expect(life.lagsSinceMs).toBe(2000);
+    expect(await followTo(1)).toBe(2);
+  });
+
   test("lags from its assignment until it has read the log", () => {
     const lagsSince = (["next-owner", "none", "standby", "standby"] as const).map((role) => {
       node.nowMs += 1000;

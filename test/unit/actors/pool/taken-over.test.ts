@@ -19,7 +19,7 @@ async function twoNodes() {
   await host.partitions.assign(["owner"]);
   const takeOver = async (): Promise<void> => {
     await next.host.partitions.assign(["owner"]);
-    host.partitions.probe();
+    host.partitions.probe(true);
     await taken.promise;
   };
   return { kernel, host, takeOver };

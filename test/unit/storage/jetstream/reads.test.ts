@@ -9,6 +9,7 @@ import { CaxtonError } from "../../../../src/base/errors.ts";
 import { JetStreamApi } from "../../../../src/storage/jetstream/client/jetstream-api.ts";
 import { PartitionIndex } from "../../../../src/storage/jetstream/log/partition-index.ts";
 import type { Blobs } from "../../../../src/storage/port.ts";
+import { SharedList } from "../../../../src/storage/shared-list.ts";
 import { frameOf } from "../frames.ts";
 import { connectTo, newCluster, openJetStream, serverForFile } from "./support.ts";
 
@@ -135,6 +136,29 @@ test("a listing has every earlier write, also while the records are written agai
   isOver = true;
   await Promise.all(writing);
   expect(outdated).toEqual([]);
+});
+
+test("lists that are polled together share one request, and still see each write of another node", async () => {
+  const cluster = newCluster();
+  const listsOf = async (): Promise<SharedList<string>[]> => {
+    const { records } = await openJetStream(connection, { cluster });
+    const keys = ["auth/tokens", "auth/grants"] as const;
+    return keys.map((key) => new SharedList<string>({ records, key, idOf: (item) => item }));
+  };
+  const [written, polled] = [await listsOf(), await listsOf()];
+  const poll = (): Promise<unknown> => Promise.all(polled.map((list) => list.refresh()));
+  for (const items of [["valid"], []]) {
+    for (const [i, list] of written.entries()) {
+      await list.change(() => items);
+      await poll();
+      expect(polled[i]!.all).toEqual(items);
+    }
+  }
+
+  const calls = await watchCalls(await connectTo(server.url));
+  await poll();
+  const own = (await calls.stop()).filter((call) => call.includes(cluster));
+  expect(own).toEqual([`STREAM.MSG.GET.CAXTON_${cluster}_RECORDS`]);
 });
 
 test.each([true, false])(
