@@ -431,7 +431,8 @@ export class ClusterNode implements Cluster {
         if (this.#leadership !== undefined) this.#report.send(this.#leadership);
         return;
       case "election":
-        return this.#electing(from, message.message);
+        this.#electing(from, message.message);
+        return;
       case "table":
         // The revision is only needed by the leader, which reads the record again if it has an outdated one.
         this.#placement.take({ table: message.table, revision: -1 });
@@ -464,7 +465,10 @@ export class ClusterNode implements Cluster {
   }
 
   #askForReport(node: string, processId: number): void {
-    if (node === this.#self) return this.#checkOwn(processId);
+    if (node === this.#self) {
+      this.#checkOwn(processId);
+      return;
+    }
     this.#hasHeardBeat = true;
     this.#transport.post(node, { kind: "report-wanted" });
   }

@@ -68,7 +68,7 @@ const METRICS: readonly ReadMetric<ClusterView>[] = [
   },
   {
     name: "caxton_cluster_standby_lag_seconds",
-    help: "Time since the start of the last read that reached the log end, for the standby of this node that lags most. A new standby counts from its assignment. Normally below 1.",
+    help: "Time since a standby last had all frames of its log, for the standby of this node that lags most. A new standby counts from its assignment. Normally below 1.",
     read: (view) => view.standbyLagMs / 1000,
   },
   {

@@ -303,7 +303,10 @@ export class NatsTransport implements Transport {
   /** An exception would end the NATS client's loop, so a message that can't be handled is logged. */
   private arrived(data: Uint8Array): void {
     try {
-      if (isBeat(data)) return this.handleBeat(data);
+      if (isBeat(data)) {
+        this.handleBeat(data);
+        return;
+      }
       const bytes = this.joiner.add(data);
       if (bytes === undefined) return;
       const envelope = decodeEnvelope(bytes, this.options.config.partitions.count);
@@ -324,7 +327,10 @@ export class NatsTransport implements Transport {
     const beat = this.beats.decode(data);
     if (beat === undefined) return;
     const { from, processId, report, pulse } = beat;
-    if (report === undefined) return this.handler.lacksReport(from, processId);
+    if (report === undefined) {
+      this.handler.lacksReport(from, processId);
+      return;
+    }
     this.links.reported(from, report.hears, true, this.options.clock.monotonicMs());
     this.handler.received(from, { kind: "report", report });
     if (pulse !== undefined) this.handler.received(from, { kind: "election", message: pulse });

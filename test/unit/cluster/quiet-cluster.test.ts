@@ -34,7 +34,9 @@ async function messagesDuring(durationMs: number): Promise<{ beats: number; othe
   const [connection, subjects] = [cluster.connect("listener"), nodeSubjectsOf("default")];
   for (const subject of [subjects.allNodes, ...IDS.map((id) => subjects.node(id))]) {
     connection.subscribe(subject, {
-      callback: (_, { data }) => void counts[isBeat(data) ? "beats" : "others"]++,
+      callback: (_, { data }) => {
+        counts[isBeat(data) ? "beats" : "others"]++;
+      },
     });
   }
   await cluster.run(durationMs);
@@ -94,7 +96,9 @@ test("a beat shows a starting node that it is not alone, also if it gets no repo
   for (const id of IDS) cluster.cuts.add(`d ${id}`);
   const started = cluster.start("d", {}, 2).started.catch((error: unknown) => error);
   await cluster.run(SOON_MS);
-  expect(await Promise.race([started, "still starting"])).toMatchObject({ code: "INVALID_CONFIG" });
+  expect(await Promise.race([started, Promise.resolve("still starting")])).toMatchObject({
+    code: "INVALID_CONFIG",
+  });
 });
 
 test("a beat shows a starting node that its id is in use", async () => {
