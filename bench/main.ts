@@ -20,6 +20,7 @@ import { growth } from "./scenarios/growth.ts";
 import { handover } from "./scenarios/handover.ts";
 import { history } from "./scenarios/history.ts";
 import { historyCost } from "./scenarios/history-cost.ts";
+import { idleCluster } from "./scenarios/idle-cluster.ts";
 import { interpreter } from "./scenarios/interpreter.ts";
 import { invoke } from "./scenarios/invoke.ts";
 import { largeContents } from "./scenarios/large-contents.ts";
@@ -173,6 +174,13 @@ const SCENARIOS = [
     "what standbys read beside large checkpoints",
     flags.standbys,
     standbys,
+    "shared",
+  ),
+  scenario(
+    "idle-cluster",
+    "CPU time of three idle nodes",
+    flags.idleCluster,
+    idleCluster,
     "shared",
   ),
   scenario("upgrade", "actors keep their variables under new code", flags.upgrade, upgrade),

@@ -7,8 +7,10 @@ import type { Leadership } from "../leadership.ts";
 import type { NewestTable } from "../placement/newest-table.ts";
 import { EVERYONE } from "../raft/messages.ts";
 import { shortfallOf } from "../status.ts";
+import type { Ticker } from "../ticker.ts";
+import type { Pulse } from "../transport/beats.ts";
 import type { NatsTransport } from "../transport/nats-transport.ts";
-import { type Members, type NodeReport, REPORT_MS } from "./members.ts";
+import { hasNews, type Members, type NodeReport, REPORT_MS } from "./members.ts";
 
 export interface OwnReportParts {
   readonly host: PartitionHost;
@@ -16,6 +18,7 @@ export interface OwnReportParts {
   readonly placement: NewestTable;
   readonly transport: NatsTransport;
   readonly processId: number;
+  readonly ticker: Pick<Ticker, "isQuiet">;
 }
 
 export class OwnReport {
@@ -25,6 +28,8 @@ export class OwnReport {
   isDiskFull = false;
   /** When the next report is due. 0 before the first one. */
   dueMs = 0;
+  /** A message of the election that goes with the next report. */
+  pulse: { readonly to: string; readonly message: Pulse } | undefined;
   readonly #options: ClusterOptions;
   readonly #parts: OwnReportParts;
   #number = 0;
@@ -43,11 +48,12 @@ export class OwnReport {
     this.#number++;
   }
 
-  send(leadership: Leadership): void {
-    const { config, clock, connection, watcher } = this.#options;
-    const { host, members, placement, transport, processId } = this.#parts;
+  /** Returns whether the report has news. */
+  send(leadership: Leadership): boolean {
+    const { config, clock, connection } = this.#options;
+    const { host, members, placement, transport, processId, ticker } = this.#parts;
     const nowMs = clock.monotonicMs();
-    const { open, caughtUp, opened, standbyLagMs } = host.partitions.summary();
+    const { open, caughtUp } = host.partitions.summary();
     const report: NodeReport = {
       id: config.node.id,
       processId,
@@ -66,10 +72,21 @@ export class OwnReport {
       open,
       caughtUp,
     };
-    members.heard(report, nowMs, clock.wallMs());
-    transport.post(EVERYONE, { kind: "report", report });
+    const before = members.heard(report, nowMs, clock.wallMs());
+    const { pulse } = this;
+    this.pulse = undefined;
     this.dueMs = nowMs + REPORT_MS;
-    const alive = members.alive(nowMs);
+    if (ticker.isQuiet() && transport.postBeat(report, pulse?.message)) return false;
+    transport.post(EVERYONE, { kind: "report", report });
+    if (pulse !== undefined) transport.post(pulse.to, { kind: "election", message: pulse.message });
+    return hasNews(before, report);
+  }
+
+  updateMetrics(leadership: Leadership): void {
+    const { config, clock, watcher } = this.#options;
+    const { host, members, placement } = this.#parts;
+    const { open, caughtUp, opened, standbyLagMs } = host.partitions.summary();
+    const alive = members.alive(clock.monotonicMs());
     watcher.clusterSeen({
       nodes: alive.length,
       isLeader: leadership.isLeader,
@@ -78,7 +95,7 @@ export class OwnReport {
       partitionsOpened: opened,
       standbys: caughtUp.length,
       standbyLagMs,
-      placementVersion: report.tableVersion,
+      placementVersion: placement.version,
       ...shortfallOf(alive, config),
     });
   }

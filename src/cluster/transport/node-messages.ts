@@ -26,6 +26,8 @@ import type { Message } from "../raft/messages.ts";
 export type NodeMessage =
   | { readonly kind: "election"; readonly message: Message }
   | { readonly kind: "report"; readonly report: NodeReport }
+  /** Answers a beat whose full report this node lacks. See beats.ts. */
+  | { readonly kind: "report-wanted" }
   | { readonly kind: "table"; readonly table: StampedTable }
   /** Names a node that an operator has removed. Needs cluster version 2. */
   | { readonly kind: "forget"; readonly node: string }
@@ -113,6 +115,8 @@ export type Answer = <K extends NodeRequestKind>(
 /** Handles what other nodes send. */
 export interface TransportHandler {
   received(from: string, message: NodeMessage): void;
+  /** Called for a beat that repeats a report which this node has not received. */
+  lacksReport(from: string, processId: number): void;
   /** Called when the connection works again. Messages that were sent to this node meanwhile are lost. */
   reconnected(): void;
   readonly answer: Answer;
