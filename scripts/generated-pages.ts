@@ -127,7 +127,7 @@ async function metricsPage(): Promise<string> {
   const rows = (await metrics.describe()).map(({ name, type, help }) => [code(name), type, help]);
   metrics.close();
   return page("Metrics", [
-    "`GET /metrics` on the port `api.http.port` answers in the format of Prometheus. Requests have the labels `method` and `code`. Metrics of agents have the label `agent` with `namespace/name`: the first 200 agents have their own values, and all others are added up as `other`. No label names an actor, a message or a conversation. The metrics of the process (`process_*`, `nodejs_*`) are there too.",
+    "`GET /metrics` on the port `api.http.port` answers in the format of Prometheus. Requests have the labels `method` and `code`. Metrics of agents have the label `agent` with `namespace/name`: the first 200 agents have their own values, and all others are added up as `other`. No label names an actor, a message or a conversation. The metrics of the process (`process_*`, `nodejs_*`) are there too. The statistics `nodejs_eventloop_lag_*` are 0 while the main thread uses less than a tenth of a core. The gauges of a quiet cluster are up to 2 s old.",
     table(["name", "type", "meaning"], rows),
     "`deploy/grafana/caxton.json` is a dashboard of these metrics, and `deploy/prometheus/alerts.yaml` has alerts.",
   ]);

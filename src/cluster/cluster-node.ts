@@ -50,7 +50,7 @@ import type { NodeMessage } from "./transport/node-messages.ts";
 /** Delay of a tick from which on this node counts as having stood still. */
 const STANDSTILL_MS = 100;
 const PROBE_MS = 2000;
-/** Interval in which a quiet node asks the storage for takeovers. Only a node that it has never heard could make one unnoticed. */
+/** Interval in which a quiet node asks the storage for takeovers. Reports show all but those by a node that this one does not hear. */
 const QUIET_TAKEOVERS_MS = 10_000;
 /** Time for which a starting node listens for another node with its id. */
 const LISTEN_MS = 3 * REPORT_MS;
@@ -94,7 +94,7 @@ export class ClusterNode implements Cluster {
   #sweepAtMs = 0;
   /** Shows a starting node that it is not alone, before the report that it has asked for arrives. */
   #hasHeardBeat = false;
-  /** Nodes that lived at the last tick. */
+  /** Nodes that lived at the last review. */
   #living: ReadonlySet<string> = new Set();
 
   constructor(options: ClusterOptions, host: PartitionHost) {
@@ -333,8 +333,10 @@ export class ClusterNode implements Cluster {
     const passedMs = nowMs - this.#tickedAtMs;
     this.#tickedAtMs = nowMs;
     if (lateMs > STANDSTILL_MS) {
-      members.stoodStill(lateMs, nowMs);
-      this.#transport.links.stoodStill(lateMs);
+      // The standstill may have begun long before a quiet node's tick was due.
+      const stoodMs = passedMs - TICK_MS;
+      members.stoodStill(stoodMs, nowMs);
+      this.#transport.links.stoodStill(stoodMs);
       this.#ticker.alert();
     }
     const hasDetours = this.#transport.hasDetours || this.#cutLinks.isCut;

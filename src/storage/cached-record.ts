@@ -3,6 +3,9 @@ import { JsonRecord } from "./json-record.ts";
 import type { Storage } from "./port.ts";
 import type { RecordKey } from "./record-kinds.ts";
 
+/** Number of refreshes in a row that may skip the read. A server that has just lost the lead can answer a read with an old value. */
+const SKIPS_MAX = 9;
+
 export class CachedRecord<T> {
   readonly #storage: Pick<Storage, "records">;
   readonly #record: JsonRecord<T>;
@@ -10,6 +13,7 @@ export class CachedRecord<T> {
   #revision = 0;
   /** The position of the records before the last refresh. */
   #position: number | undefined;
+  #skips = 0;
 
   /** `changed` is called with each newer value, also with one that another node has written. */
   constructor(storage: Pick<Storage, "records">, key: RecordKey, changed: (value: T) => void) {
@@ -26,10 +30,11 @@ export class CachedRecord<T> {
   /** Reads the changes of other nodes. */
   async refresh(): Promise<void> {
     const position = await this.#storage.records.position?.();
-    if (position !== undefined && position === this.#position) return;
+    if (position !== undefined && position === this.#position && this.#skips++ < SKIPS_MAX) return;
     const { value, revision } = await this.#record.read(this.#storage);
     this.#keep(value, revision);
     this.#position = position;
+    this.#skips = 0;
   }
 
   /** Stores what `next` returns, unless that is undefined. Calls it after each refresh, and again if another node was faster. */

@@ -305,7 +305,7 @@ export interface Storage {
   /** Free bytes of the file system that holds the data. Infinity if the engine can't tell. */
   bytesFree(): Promise<number>;
   /**
-   * Measures the storage. The kernel calls it every second, so it must not read all blobs. The sizes may lag, above all after a start.
+   * Measures the storage. The kernel calls it up to once a second, so it must not read all blobs. The sizes may lag, above all after a start.
    * Rejects with STORAGE_UNAVAILABLE if the servers don't answer.
    */
   space(): Promise<StorageSpace>;

@@ -143,7 +143,7 @@ export class ApiMetrics implements KernelWatcher {
     // An alert sees the first rollback only if the series exists before it.
     this.#rollouts.inc({ event: "rolled-back" }, 0);
     // prom-client's own sampler of the event loop can't be turned off, only slowed down.
-    collectDefaultMetrics({ register: this.#registry, eventLoopMonitoringPrecision: 2 ** 31 });
+    collectDefaultMetrics({ register: this.#registry, eventLoopMonitoringPrecision: 2 ** 31 - 1 });
     this.#eventLoop = new EventLoopMetrics(this.#registry);
     // Removes default metrics that are gauges but have the names of counters.
     for (const what of ["handles", "requests", "resources"]) {

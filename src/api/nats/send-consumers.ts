@@ -100,7 +100,7 @@ export class SendConsumers implements IngressListener {
     const { stream } = this.ports;
     const state = await stream.state();
     const backlogFrom = async (partition: number): Promise<[number, number]> => {
-      if (state.last < Math.max(1, state.first)) return [partition, Infinity];
+      if (isEmpty(state)) return [partition, Infinity];
       const floor = floorIn(state, await this.ingress.position(partition));
       const storedMs = await stream.storedAfterMs(partition, floor);
       const mayBeRestored = storedMs < Infinity && floor < restoredUpTo(state);
@@ -126,8 +126,7 @@ export class SendConsumers implements IngressListener {
     const { stream } = this.ports;
     try {
       const state = await stream.state();
-      const isEmpty = state.last < Math.max(1, state.first);
-      if (this.open.has(0) && !isEmpty) {
+      if (this.open.has(0) && !isEmpty(state)) {
         const floor = await this.floor(state);
         if (floor > this.trimmedUpTo) {
           await stream.trim(floor);
@@ -183,4 +182,8 @@ export class SendConsumers implements IngressListener {
 /** After a restore, a position is one in the old stream until the gateway of the partition's node has started to read. */
 function floorIn(state: SendStreamState, position: StreamPosition): number {
   return isPositionIn(state, position.incarnation, position.upToS) ? position.floor : 0;
+}
+
+function isEmpty({ first, last }: SendStreamState): boolean {
+  return last < Math.max(1, first);
 }

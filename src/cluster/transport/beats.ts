@@ -14,6 +14,7 @@ import type { Message } from "../raft/messages.ts";
 const KINDS = [undefined, "heartbeat", "heard"] as const;
 const ID_OFFSET = 48;
 
+/** The messages of the election that repeat while the leader stays. */
 export type Pulse = Extract<Message, { kind: "heartbeat" | "heard" }>;
 
 export interface Beat {
@@ -33,12 +34,17 @@ export function isBeat(data: Uint8Array): boolean {
 }
 
 export class Beats {
-  #own: { readonly report: NodeReport; readonly text: string } | undefined;
+  #own: { readonly report: NodeReport; readonly text?: string } | undefined;
   readonly #others = new Map<string, NodeReport>();
 
   /** Called with each full report that this node sends. */
   sent(report: NodeReport): void {
     this.#own = { report, text: lastingTextOf(report) };
+  }
+
+  /** Makes the next report a full one. */
+  interrupt(): void {
+    this.#own &&= { report: this.#own.report };
   }
 
   /** Called with each full report of another node. */

@@ -377,6 +377,8 @@ export class NatsTransport implements Transport {
   private checkSender({ from, versionMax }: Pick<Envelope, "from" | "versionMax">): void {
     const version = this.handler.clusterVersion();
     if (versionMax >= version) return;
+    // The sender can't read beats, and learns from a full report that it must stop.
+    this.beats.interrupt();
     const text = `Node ${from} supports cluster version ${versionMax}, but the cluster has version ${version}. Upgrade Caxton on ${from}.`;
     throw new CaxtonError("STORAGE_FORMAT_OLDER", text);
   }

@@ -5,6 +5,7 @@ import { CLUSTER_VERSION } from "../../../src/base/cluster-version.ts";
 import { CaxtonError } from "../../../src/base/errors.ts";
 import { nodeSubjectsOf } from "../../../src/base/nats/subjects.ts";
 import { readTable } from "../../../src/cluster/placement/table-record.ts";
+import { isBeat } from "../../../src/cluster/transport/beats.ts";
 import { split } from "../../../src/cluster/transport/parts.ts";
 import { SmallCluster, type SmallNode } from "./small-cluster.ts";
 
@@ -216,6 +217,20 @@ test("refuses a node that is older than the cluster version", async () => {
   expect(a.node.operations.status().nodes.map(({ id }) => id)).toEqual(["a", "b", "c"]);
   const message = expect.stringContaining("Upgrade Caxton on old");
   expect(old.received).toMatchObject([{ type: "error", error: { message } }]);
+});
+
+test("a quiet cluster tells its version to an older node, in a form that the node can read", async () => {
+  await startAll();
+  const versions = new Map<string, number>();
+  cluster.connect("listener").subscribe(SUBJECTS.allNodes, {
+    callback: (_, { data }) => {
+      if (isBeat(data)) return;
+      const { from, version } = deserialize(data.subarray(8));
+      if (from !== "old") versions.set(from, version);
+    },
+  });
+  await otherRelease({ version: 7, versionMax: 7 }).run(300);
+  expect([...versions.values()]).toEqual([CLUSTER_VERSION, CLUSTER_VERSION, CLUSTER_VERSION]);
 });
 
 test("a node gives up when the cluster uses a version that it does not support", async () => {

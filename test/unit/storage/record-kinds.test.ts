@@ -17,6 +17,16 @@ test.each([
   expect(policyOf(key)).toEqual({ archived, restored });
 });
 
+test("a cached record finds a change although the read after it was outdated", async () => {
+  const records = { ...recordsInMemory(), position: async () => 1 };
+  let seen = 0;
+  const copy = new CachedRecord<number>({ records }, "namespaces", (value) => (seen = value));
+  await copy.refresh();
+  await new CachedRecord<number>({ records }, "namespaces", () => undefined).change(() => 1);
+  for (let i = 0; i < 10; i++) await copy.refresh();
+  expect(seen).toBe(1);
+});
+
 test("concurrent changes of a cached record all take effect", async () => {
   const storage = { records: recordsInMemory() };
   const counts = [0, 0, 0];

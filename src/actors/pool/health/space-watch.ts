@@ -20,8 +20,8 @@ const SCARCE_RESERVES = 2;
 /** New actors are accepted again when this many reserves are free. */
 const RECOVERED_RESERVES = 1.25;
 
-/** Number of checks in a row that may skip the measurement. Other programs can fill a NATS account too. */
-const SKIPS_MAX = 4;
+/** An idle storage is measured at one of this many checks, because other programs can fill a NATS account too. */
+const IDLE_CHECKS = 5;
 
 const BOUNDS: Readonly<Record<StorageSpace["boundBy"], { name: string; fix: string }>> = {
   disk: { name: "the disk", fix: "enlarge the disk" },
@@ -48,8 +48,11 @@ export class SpaceWatch {
   refusesSends = false;
   readonly #ports: SpacePorts;
   #isNearReserve = false;
-  /** Set if the last measurement has found ample space. */
-  #ample: { readonly frames: string; readonly scarceBytes: number; skips: number } | undefined;
+  /** Free bytes below which space is scarce. Undefined unless the last measurement has found more. */
+  #scarceBytes: number | undefined;
+  #frames: string | undefined;
+  /** Number of checks since a log has grown. */
+  #idleChecks = 0;
 
   constructor(ports: SpacePorts) {
     this.#ports = ports;
@@ -57,9 +60,8 @@ export class SpaceWatch {
 
   async check(): Promise<void> {
     const ports = this.#ports;
-    const [frames, ample] = [ports.durable()?.join(), this.#ample];
-    const isUnchanged = ample !== undefined && ample.frames === frames && ample.skips++ < SKIPS_MAX;
-    if (isUnchanged && (await ports.storage.bytesFree()) >= ample.scarceBytes) return;
+    const scarceBefore = this.#isIdle() ? this.#scarceBytes : undefined;
+    if (scarceBefore !== undefined && (await ports.storage.bytesFree()) >= scarceBefore) return;
     // Files that wait for reuse count as used, and nothing else frees them while sends are refused.
     if (this.#isNearReserve) await ports.storage.freeReusable?.();
     this.measured = await ports.storage.space();
@@ -79,7 +81,17 @@ export class SpaceWatch {
       bytesFree < scarceBytes
         ? `${name} has ${Math.floor(bytesFree / MIB)} MiB free, and the node needs ${Math.ceil(reserveBytes / MIB)} MiB in reserve: delete data, or ${fix}`
         : undefined;
-    const isAmple = this.warning === undefined && frames !== undefined;
-    this.#ample = isAmple ? { frames, scarceBytes, skips: 0 } : undefined;
+    this.#scarceBytes = this.warning === undefined ? scarceBytes : undefined;
+  }
+
+  /** Called once for each check. Returns whether it may skip the measurement. */
+  #isIdle(): boolean {
+    const durable = this.#ports.durable();
+    const before = this.#frames;
+    this.#frames = durable?.join();
+    this.#idleChecks = durable !== undefined && this.#frames === before ? this.#idleChecks + 1 : 0;
+    // A measurement of NATS reads the size of only one partition's log, so it takes a round of them to find the final size.
+    const checks = this.#idleChecks - (durable?.length ?? 0);
+    return checks > 0 && checks % IDLE_CHECKS !== 0;
   }
 }

@@ -52,10 +52,14 @@ test("warns before it refuses, and allows new actors again only with some space 
 
 test("measures an idle storage seldom, but at once when a log grows or the disk fills", async () => {
   const scene = Object.assign(new Scene(), { frame: 1 });
-  const fine = Array.from({ length: 5 }, () => "fine");
-  expect(await scene.statesAt(999, 99, 99, 99, 99, 99, 999)).toEqual([...fine, "warns", "fine"]);
+  const fine = Array.from({ length: 4 }, () => "fine");
+  expect(await scene.statesAt(999, 999)).toEqual(["fine", "fine"]);
+  expect(await scene.statesAt(99, 99, 99, 99, 99, 999)).toEqual([...fine, "warns", "fine"]);
   scene.frame++;
   expect(await scene.statesAt(99, 999)).toEqual(["warns", "fine"]);
+  scene.frame++;
+  // The second measurement finds the size of the other stream.
+  expect(await scene.statesAt(999, 99, 999)).toEqual(["fine", "warns", "fine"]);
   scene.diskBytesFree = 99 * MIB;
   expect(await scene.statesAt(99)).toEqual(["warns"]);
 });
