@@ -9,6 +9,7 @@ import { launcherOf } from "../../test/upgrade/versions.ts";
 import { withEchoStream } from "../harness/echo-process.ts";
 import { atOnce, type Call } from "../harness/latency.ts";
 import { median, percentile } from "../harness/percentile.ts";
+import { mainThreadCpuSecondsOf } from "../harness/process-stat.ts";
 import type { Report } from "../harness/report.ts";
 import { askRing, deployRing, ringAddress, ringMessage } from "../harness/ring.ts";
 import type { ServerProcess } from "../harness/server-process.ts";
@@ -43,6 +44,7 @@ const RATIOS = {
   ],
   sends_of_echo: ["sends_per_second", "echo_per_second"],
   send_cpu_to_tell_durable: ["sends_cpu_us", "tell_durable_cpu_us"],
+  main_thread_of_send_cpu: ["sends_main_thread_cpu_us", "sends_cpu_us"],
 } as const;
 
 export async function door(given: DoorOptions): Promise<Pick<Report, "figures" | "ratios">> {
@@ -150,6 +152,7 @@ async function load(
   const lanes = Array<Call>(inFlight).fill(call);
   await atOnce(Math.min(seconds, WARM_UP_SECONDS_MAX), lanes);
   const [serverBefore, ownBefore] = [server.cpuSeconds(), process.cpuUsage()];
+  const mainBefore = mainThreadCpuSecondsOf(server.pid);
   const startMs = performance.now();
   const { samplesMs } = await atOnce(seconds, lanes);
   await handled?.();
@@ -158,6 +161,8 @@ async function load(
   return {
     [`${name}_per_second`]: perSecond,
     [`${name}_cpu_us`]: ((server.cpuSeconds() - serverBefore) * 1e6) / samplesMs.length,
+    [`${name}_main_thread_cpu_us`]:
+      ((mainThreadCpuSecondsOf(server.pid) - mainBefore) * 1e6) / samplesMs.length,
     [`${name}_client_cpu_us`]: (user + system) / samplesMs.length,
     [`${name}_p50_ms`]: percentile(samplesMs, 0.5),
     [`${name}_p99_ms`]: percentile(samplesMs, 0.99),

@@ -40,7 +40,7 @@ export interface Head {
 const PART_BYTES_MAX = 64 * 1024;
 /** Estimate of a part's envelope. It counts when many responses send little. */
 const ENVELOPE_BYTES = 512;
-/** Chunks in one turn. A word in a UI message stream of the AI SDK costs about 15 million fuel, of 5 billion by default. */
+/** Chunks in one turn. A word in a UI message stream of the AI SDK costs several million fuel, of 5 billion by default. */
 const TURN_CHUNKS_MAX = 50;
 /** Time for a body whose caller can't get parts. No route waits longer. */
 const WHOLE_MS_MAX = 600_000;
