@@ -336,7 +336,7 @@ export class ClusterNode implements Cluster {
       // The standstill may have begun long before a quiet node's tick was due.
       const stoodMs = passedMs - TICK_MS;
       members.stoodStill(stoodMs, nowMs);
-      this.#transport.links.stoodStill(stoodMs);
+      this.#transport.links.stoodStill(stoodMs, nowMs);
       this.#ticker.alert();
     }
     const hasDetours = this.#transport.hasDetours || this.#cutLinks.isCut;

@@ -4,7 +4,7 @@ import type { Storage } from "./port.ts";
 import type { RecordKey } from "./record-kinds.ts";
 
 /** Number of refreshes in a row that may skip the read. A server that has just lost the lead can answer a read with an old value. */
-const SKIPS_MAX = 9;
+const SKIPS_MAX = 4;
 
 export class CachedRecord<T> {
   readonly #storage: Pick<Storage, "records">;

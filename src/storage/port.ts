@@ -235,7 +235,7 @@ export interface Records {
   /** Reports the key of each write, until the returned function is called. Only engines with one writer have it. */
   readonly watch?: (written: (key: string) => void) => () => void;
   /**
-   * Returns a number that differs from each earlier result if any record was written since that call. A poller reads its records only then.
+   * Returns a number that differs from each earlier result if any record was written since that call. A poller can skip most other reads.
    * Only engines whose reads are requests have it, and concurrent callers share one request.
    */
   readonly position?: (() => Promise<number>) | undefined;

@@ -159,6 +159,8 @@ export class Solo {
       return this.run(fields, this.fuel);
     } catch (error) {
       this.load(before, "image");
+      // A message that fails has used its number.
+      this.lastSeq++;
       throw error;
     }
   }

@@ -133,7 +133,8 @@ export class Members {
 
   /** Called when this node has stood still, and so could not hear the others. */
   stoodStill(durationMs: number, nowMs: number): void {
-    for (const member of this.members.values()) member.heardMs += durationMs;
+    for (const member of this.members.values())
+      member.heardMs = Math.min(nowMs, member.heardMs + durationMs);
     if (2 * durationMs < this.ownStallMs(nowMs)) return;
     this.stall = { durationMs: Math.max(durationMs, this.ownStallMs(nowMs)), atMs: nowMs };
   }

@@ -45,10 +45,10 @@ export class Links {
   }
 
   /** Called when this node has stood still, and so could not hear the others. */
-  stoodStill(durationMs: number): void {
+  stoodStill(durationMs: number, nowMs: number): void {
     for (const peer of this.#peers.values()) {
-      peer.directMs += durationMs;
-      peer.reportedMs += durationMs;
+      peer.directMs = Math.min(nowMs, peer.directMs + durationMs);
+      peer.reportedMs = Math.min(nowMs, peer.reportedMs + durationMs);
     }
   }
 

@@ -223,11 +223,15 @@ class Sandbox {
         lacks: "fuel",
       };
     }
-    if (isStackOverflow(error) || (instance?.depth() ?? 0) > request.callDepthMax) {
+    if ((instance?.depth() ?? 0) > request.callDepthMax) {
       return {
         reason: `it nested more calls than limits.callDepthMax (${request.callDepthMax})`,
         hint: "Recurse less, or raise limits.callDepthMax in the manifest.",
       };
+    }
+    if (isStackOverflow(error)) {
+      const hint = "Recurse less at the top level, or move that work into a handler.";
+      return { reason: "it nested more calls than fit on the stack of a build", hint };
     }
     if (/out of memory|MemoryError/.test(error.message)) {
       const hint = "Import less, or raise limits.memoryPagesMax in the manifest.";

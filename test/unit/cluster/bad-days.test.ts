@@ -6,6 +6,7 @@ import { CaxtonError } from "../../../src/base/errors.ts";
 import { nodeSubjectsOf } from "../../../src/base/nats/subjects.ts";
 import { readTable } from "../../../src/cluster/placement/table-record.ts";
 import { isBeat } from "../../../src/cluster/transport/beats.ts";
+import type { Envelope } from "../../../src/cluster/transport/envelope.ts";
 import { split } from "../../../src/cluster/transport/parts.ts";
 import { SmallCluster, type SmallNode } from "./small-cluster.ts";
 
@@ -225,7 +226,7 @@ test("a quiet cluster tells its version to an older node, in a form that the nod
   cluster.connect("listener").subscribe(SUBJECTS.allNodes, {
     callback: (_, { data }) => {
       if (isBeat(data)) return;
-      const { from, version } = deserialize(data.subarray(8));
+      const { from, version } = deserialize(data.subarray(8)) as Envelope;
       if (from !== "old") versions.set(from, version);
     },
   });

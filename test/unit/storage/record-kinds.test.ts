@@ -23,7 +23,7 @@ test("a cached record finds a change although the read after it was outdated", a
   const copy = new CachedRecord<number>({ records }, "namespaces", (value) => (seen = value));
   await copy.refresh();
   await new CachedRecord<number>({ records }, "namespaces", () => undefined).change(() => 1);
-  for (let i = 0; i < 10; i++) await copy.refresh();
+  for (let i = 0; i < 5; i++) await copy.refresh();
   expect(seen).toBe(1);
 });
 

@@ -468,7 +468,12 @@ function correlationOf(eventToken: string): bigint {
   return Number.isSafeInteger(ask) && ask > 0 ? BigInt(ask) : 0n;
 }
 
-function errorOf({ kind, code, reason }: Record<"kind" | "code" | "reason", string>): CaxtonError {
+function errorOf(result: {
+  kind: "refused" | "failure";
+  code: string;
+  reason: string;
+}): CaxtonError {
+  const { kind, code, reason } = result;
   if (kind === "refused") return refusalError(code as ErrorCode, reason);
   const known = Object.hasOwn(ERRORS, code) ? (code as ErrorCode) : "AGENT_FAILED";
   return new CaxtonError(known, reason, { isAfterEffect: true });

@@ -63,7 +63,7 @@ const NESTING_MAX = 500;
 /** Matches the files with the streams of this runtime and of earlier ones. Their objects have nothing in common. */
 const STREAM_FILE = /^caxton:(node_modules\/web-streams-polyfill$|web\/streams\/)/;
 const STREAM_PART =
-  'part of a stream that the new code lacks: it is of another Caxton release, or a byte stream and the code no longer has the word "bytes". Remove the stream in a migration, or drop its variable';
+  'part of a stream that the new code lacks: it is of another Caxton release, or the code no longer uses streams of this kind (byte streams need the word "bytes"). Remove the stream in a migration, or drop its variable';
 
 export class Copier {
   /** Maps old objects to their values in the new memory, usually copies. Omits an object if its new value differs from one reference to another. */
