@@ -111,7 +111,8 @@ async function totalsOf(server: ServerProcess): Promise<Figures> {
     other_threads_ms: cpuMs - main - worker - longTurns - gateway,
     guest_ms: 1000 * sum("agent_turn_duration_seconds_sum"),
     turns: sum("turns_total"),
-    million_fuel: sum("agent_turn_fuel_sum") / 1e6,
+    fuel: sum("agent_turn_fuel_sum"),
+    log_bytes: sum("frame_size_bytes_sum"),
   };
 }
 

@@ -275,7 +275,7 @@ test("our side of the comparison with Durable Objects", async () => {
     const counter = await measureProgram({ caxton }, "counter", options);
     expect(counter["caxton_turns"]).toBe(1);
     const chat = await measureProgram({ caxton }, "chat", options);
-    for (const name of ["main_thread_ms", "worker_ms", "gateway_ms", "million_fuel"])
+    for (const name of ["main_thread_ms", "worker_ms", "gateway_ms", "fuel", "log_bytes"])
       expect(chat[`caxton_${name}`], name).toBeGreaterThan(0);
     const stream = await measureProgram({ caxton }, "stream", options);
     expect(stream["caxton_turns"]).toBeGreaterThan(chat["caxton_turns"]!);
