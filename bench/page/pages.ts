@@ -37,12 +37,14 @@ function tableOf({ head, rows }: Table, results: Results): string {
 
 /** Has three digits at most, because runs differ by more. */
 function figureOf(results: Results, command: string, name: string): string {
-  const value = results[command]?.figures[name] ?? results[command]?.ratios[name];
+  const reported = name.replace(/(?<=_ms)_in_us$/, "");
+  const value = results[command]?.figures[reported] ?? results[command]?.ratios[reported];
   if (typeof value !== "number")
     throw new Error(
-      `'${command}' has not reported ${name}: run 'npm run bench:page -- --continue'`,
+      `'${command}' has not reported ${reported}: run 'npm run bench:page -- --continue'`,
     );
-  return value.toLocaleString("en", { maximumSignificantDigits: Math.abs(value) < 1 ? 2 : 3 });
+  const shown = reported === name ? value : value * 1000;
+  return shown.toLocaleString("en", { maximumSignificantDigits: Math.abs(shown) < 1 ? 2 : 3 });
 }
 
 /** A run that is continued elsewhere has reports from several machines. */

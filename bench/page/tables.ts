@@ -1,4 +1,4 @@
-/** The tables of measured figures in the manual. In a cell, `{name}` stands for a figure or a ratio that the row's command reports. */
+/** The tables of measured figures in the manual. In a cell, `{name}` stands for a figure or a ratio that the row's command reports, and `{name_ms_in_us}` for a figure in another unit. */
 
 export interface Table {
   readonly head: readonly string[];
@@ -78,16 +78,16 @@ export const TABLES: Readonly<Record<string, Table>> = {
     [DOOR, "durable sends from a client, server on one core", "{sends_per_second} a second"],
     [WORKERD, "a chat in TypeScript that streams an answer of 300 words", "{stream_caxton_cpu_ms} ms of CPU time"],
     [CHATS, "memory of a chat with `@openai/agents`", "{agents_kb_per_actor} KB per conversation"],
-    [RESTATE, "sends, beside Restate", "{sends_of_restate} times its rate"],
+    [RESTATE, "messages between compiled actors, beside Restate with TypeScript", "{sends_of_restate} times its rate"],
     ["tasks", "tasks, beside the queues of DBOS", "{tasks_of_dbos} times their rate"],
     [WORKERD, "a counter, a chat and a streamed chat in TypeScript, beside Durable Objects on workerd", "**Caxton needs more CPU time:** {counter_cpu_to_workerd}, {chat_cpu_to_workerd} and {stream_cpu_to_workerd} times as much"],
   ] },
   rivals: { head: RESULTS, rows: [
-    [RESTATE, "sends, beside Restate", "{sends_of_restate} times its rate"],
+    [RESTATE, "messages between compiled actors, beside Restate with TypeScript", "{sends_of_restate} times its rate"],
     [RESTATE, "asks, beside Restate's single calls", "{asks_of_restate} times its rate with single REST calls, {batched_asks_of_restate} times with batches"],
     ["tasks", "tasks, beside the queues of DBOS", "{tasks_of_dbos} times their rate; one task at a time takes {p50_to_dbos_at_1} of their p50"],
     ...PROGRAMS.map(([name, what]) => [WORKERD, `${what}, beside workerd`, `{${name}_cpu_to_workerd} times its CPU time: {${name}_caxton_cpu_ms} ms against {${name}_workerd_cpu_ms} ms`] as const),
-    [WORKERD, "delay of a word, with eight streams on one core", "p99 {stream_caxton_late_p99_ms} ms against workerd's {stream_workerd_late_p99_ms} ms"],
+    [WORKERD, "delay of a word, with eight streams on one core", "p50 {stream_caxton_late_p50_ms} ms and p99 {stream_caxton_late_p99_ms} ms, against workerd's {stream_workerd_late_p50_ms} ms and {stream_workerd_late_p99_ms} ms"],
   ] },
   purposes: { head: ["CPU time of a request", "author's code", "runtime", "metering", "turns and commits", "transport"], rows:
     PROGRAMS.map(([name, what]) => [WORKERD, what, ...PURPOSES.map((purpose) => `{${name}_split_${purpose}_ms} ms`)]) },
@@ -138,7 +138,7 @@ export const TABLES: Readonly<Record<string, Table>> = {
     [CONSOLE, "the page of an actor with 100,000 turns", "{actor_ms} ms, {actor_first_ms} ms the first time; {middle_turn_ms} ms for a turn in the middle"],
     [CONSOLE, "durable messages with five open consoles", "{watched_of_unwatched} of the rate without"],
     ["recover", "a restart with 100,000 actors", "ready after {ready_seconds} s; {replayed_turns_per_second} turns/s replayed"],
-    [IDLE, "three idle nodes with their nats-servers", "{cpu_percent} % of one core, {to_before} of what 0.1.0 takes beside it"],
+    [IDLE, "three idle nodes with their nats-servers", "{cpu_percent} % of one core, {to_before} times as much as the third release of 0.1.0"],
     ["cluster-throughput --replicas 1 --seconds 6 --rounds 3", "a message on three nodes with one standby", "{cpu_3_nodes_to_1} times the CPU time on one node"],
     ["remote-ask --replicas 1 --seconds 6", "an ask through another node", "adds {forwarding_p50_ms} ms"],
     ["failover --replicas 1", "failover after a node is killed", "p50 {p50_ms} ms, at most {max_ms} ms"],
@@ -148,7 +148,7 @@ export const TABLES: Readonly<Record<string, Table>> = {
   ] },
   messages: { head: ["agent", "CPU time per message", "fuel per message", "log per message"], rows: [
     ...SIZED_AGENTS.map(([kind, agent]) => ["sizing", agent, `{${kind}_cpu_us_per_message} µs`, `{${kind}_fuel_per_message}`, `{${kind}_log_bytes_per_message} bytes`] as const),
-    ...PROGRAMS.slice(1).map(([name, what]) => [WORKERD, what, `{${name}_caxton_cpu_ms} ms`, `{${name}_caxton_fuel}`, `{${name}_caxton_log_bytes} bytes`] as const),
+    ...PROGRAMS.slice(1).map(([name, what]) => [WORKERD, what, `{${name}_caxton_cpu_ms_in_us} µs`, `{${name}_caxton_fuel}`, `{${name}_caxton_log_bytes} bytes`] as const),
   ] },
   memory: { head: ["agent", "memory per live actor", "live actors per further GB", "linear memory", "stored actor"], rows:
     SIZED_AGENTS.map(([kind, agent]) => ["sizing", agent, `{${kind}_rss_kb_per_actor} KB`, `{${kind}_actors_per_gb}`, `{${kind}_linear_kb_per_actor} KB`, `{${kind}_stored_bytes_per_actor} bytes`]) },

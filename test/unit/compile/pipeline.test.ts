@@ -165,6 +165,9 @@ describe("a module is refused", () => {
     const deep = agentBuilder();
     deep.function({ body: call(2), exported: "_initialize" });
     expect(refusalOf(deep.build()).text).toMatch(/more calls than limits\.callDepthMax \(500\)/);
+    expect(refusalOf(deep.build(), { callDepthMax: 1e9, fuelPerDeployment: 1e10 }).text).toMatch(
+      /more calls than fit on the stack of a build/,
+    );
     expect(refusalOf(initializing(OPS.unreachable).build()).text).toMatch(
       /initialisation failed: unreachable\./,
     );

@@ -46,6 +46,13 @@ test("nobody dies while this node stands still", () => {
   expect(patienceOf(members, 5000)).toBe(QUICK);
 });
 
+test("a node that was heard during a standstill gets no extra time", () => {
+  const members = new Members();
+  members.heard(reportOf(1), 4000, 0);
+  members.stoodStill(5000, 5000);
+  expect(patienceOf(members, 5000)).toBe(QUICK);
+});
+
 test("knows the newest frame of a partition while it is open on no node", () => {
   const members = new Members();
   expect(members.durable(1)).toBeUndefined();
