@@ -48,7 +48,7 @@ export interface WorkerdOptions extends PeerOptions {
 interface Server {
   readonly url: string;
   readonly pid: number;
-  /** Of the model that the server calls. */
+  /** The words that the mock model has streamed to this server, with their times. */
   readonly sentWords: SentWords;
   /** Returns the totals since the server's start. */
   totals(): Promise<Figures>;
