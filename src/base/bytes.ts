@@ -15,6 +15,18 @@ export function copyBytes(
   buffer.copy(target, to, from, from + length);
 }
 
+/** Returns the end of the copy. For a few bytes, a loop is faster than the native `Buffer.copy`. */
+export function copyShort(
+  source: Buffer,
+  from: number,
+  to: number,
+  target: Buffer,
+  at: number,
+): number {
+  for (let i = from; i < to; i++) target[at + i - from] = source[i]!;
+  return at + to - from;
+}
+
 /** Returns a copy of `length` bytes from `offset` on. A small copy shares 64 KB with other buffers, and keeps them all in memory. */
 export function copyOf(bytes: Buffer, offset: number, length: number): Buffer {
   const copy = Buffer.allocUnsafe(length);

@@ -1,3 +1,4 @@
+import { copyShort } from "../../base/bytes.ts";
 import {
   AT_CONTENT_BYTES,
   AT_ID_BYTES,
@@ -8,7 +9,7 @@ import {
   envelopeParts,
 } from "./envelope.ts";
 
-/** Offsets of the fields in which an envelope differs from a model. */
+/** Offsets of the fields in which an envelope differs from a model. The receiver comes first, and the content last. */
 export interface OwnFields {
   readonly idFrom: number;
   readonly idTo: number;
@@ -20,14 +21,14 @@ export interface OwnFields {
 
 /** Encodes envelopes that equal a model, except for an id, a receiver and a content that they take from `source`. */
 export class LikeEnvelopes {
-  readonly #model: Buffer;
+  readonly model: Buffer;
+  readonly source: Buffer;
   readonly #parts: EnvelopeParts;
-  readonly #source: Buffer;
 
   constructor(model: Buffer, source: Buffer) {
-    this.#model = model;
+    this.model = model;
     this.#parts = envelopeParts(model, 0);
-    this.#source = source;
+    this.source = source;
   }
 
   lengthOf(own: OwnFields): number {
@@ -37,24 +38,20 @@ export class LikeEnvelopes {
     return ENVELOPE_HEADER_BYTES + receiver - sender + content - extensions + ownBytes;
   }
 
-  write(own: OwnFields, target: Buffer, start: number): void {
-    const [model, source] = [this.#model, this.#source];
+  encode(own: OwnFields): Buffer {
+    const { model, source } = this;
+    const target = Buffer.allocUnsafe(this.lengthOf(own));
     const { sender, receiver, extensions, content } = this.#parts;
-    let at = copyShort(model, 0, ENVELOPE_HEADER_BYTES, target, start);
+    let at = copyShort(model, 0, ENVELOPE_HEADER_BYTES, target, 0);
     at = copyShort(source, own.idFrom, own.idTo, target, at);
     at = copyShort(model, sender, receiver, target, at);
     at = copyShort(source, own.receiverFrom, own.receiverTo, target, at);
     at = copyShort(model, extensions, content, target, at);
-    at += source.copy(target, at, own.contentFrom, own.contentTo);
-    target.writeUInt32LE(at - start, start + AT_TOTAL);
-    target.writeUInt16LE(own.idTo - own.idFrom, start + AT_ID_BYTES);
-    target.writeUInt16LE(own.receiverTo - own.receiverFrom, start + AT_RECEIVER_BYTES);
-    target.writeUInt32LE(own.contentTo - own.contentFrom, start + AT_CONTENT_BYTES);
+    source.copy(target, at, own.contentFrom, own.contentTo);
+    target.writeUInt32LE(target.length, AT_TOTAL);
+    target.writeUInt16LE(own.idTo - own.idFrom, AT_ID_BYTES);
+    target.writeUInt16LE(own.receiverTo - own.receiverFrom, AT_RECEIVER_BYTES);
+    target.writeUInt32LE(own.contentTo - own.contentFrom, AT_CONTENT_BYTES);
+    return target;
   }
-}
-
-/** Returns the end of the copy. For a few bytes, a loop is faster than the native `Buffer.copy`. */
-function copyShort(source: Buffer, from: number, to: number, target: Buffer, at: number): number {
-  for (let i = from; i < to; i++) target[at + i - from] = source[i]!;
-  return at + to - from;
 }

@@ -4,20 +4,32 @@
  */
 import { asBuffer } from "../../base/bytes.ts";
 import type { ErrorCode } from "../../base/errors.ts";
+import { LikeEnvelopes, type OwnFields } from "../message/like-envelopes.ts";
 import type { ClientSubmission } from "../partition/intake/client-intake.ts";
 import type { ClientResult } from "../partition/state/client-result.ts";
 import { Packer } from "./packed-bytes.ts";
 import type { ClientResults } from "./from-worker.ts";
 import type { SubmitMessages } from "./to-worker.ts";
 
-/** Numbers per message: partition, request id, flags, length of the envelope, and the three fields of the `SendTicket` that identifies a forwarded send. */
-const SUBMISSION_ROW = 7;
+/**
+ * A message's row begins with its flags, partition and request id. Then follow the offsets of its envelope, and the three fields of the
+ * `SendTicket` that identifies a forwarded send.
+ */
+const ENVELOPE_ROW = 8;
+/** A send of a run is not encoded yet. Its row ends with its `OwnFields`. */
+const OF_RUN_ROW = 9;
+/** Precedes the sends of a run, with the offsets of their model. */
+const MODEL_ROW = 3;
 const CHOSEN_ID = 1;
 const WANTS_REPLY = 2;
 const LOOKUP = 4;
 const IMPATIENT = 8;
 const WAITS_FOR_MAILBOX = 16;
 const TICKET = 32;
+const OF_RUN = 64;
+const MODEL = 128;
+/** Up to this many bytes between two sends of a run are copied with them, because one copy is faster than two. */
+const GAP_BYTES_MAX = 128;
 
 /** Numbers per result: index in KINDS, request id, 1 for a duplicate or else 0, frame number or 0, and length of the reply. */
 const RESULT_ROW = 5;
@@ -26,9 +38,11 @@ const KINDS = ["accepted", "reply", "refused", "failure"] as const;
 /** The messages that the main thread posts to one worker together. */
 export class SubmissionRows {
   readonly #rows: number[] = [];
-  /** Each message's envelope, or the function that writes it. */
-  readonly #envelopes: (Buffer | ((target: Buffer, at: number) => void))[] = [];
-  #bytes = 0;
+  readonly #packer = new Packer();
+  #lastEnvelope: Buffer | undefined;
+  /** The run of the last send that `addSend` has added, and the end of this send in the run's source. */
+  #run: LikeEnvelopes | undefined;
+  #runTo = 0;
 
   /** The caller must not use the envelope afterwards, because its buffer may be transferred. */
   add(partition: number, submission: ClientSubmission): void {
@@ -40,47 +54,48 @@ export class SubmissionRows {
       (submission.isImpatient === true ? IMPATIENT : 0) |
       (submission.waitsForMailbox === true ? WAITS_FOR_MAILBOX : 0) |
       (ticket === undefined ? 0 : TICKET);
-    this.#rows.push(partition, requestId, flags, envelope.length);
+    const { offset, length } = this.#packer.add(envelope, 0, envelope.length);
+    this.#rows.push(flags, partition, requestId, offset, offset + length);
     this.#rows.push(ticket?.router ?? 0, ticket?.n ?? 0, ticket?.floor ?? 0);
-    this.#envelopes.push(envelope);
-    this.#bytes += envelope.length;
+    this.#lastEnvelope = envelope;
   }
 
-  /** Adds a send whose id the client has chosen. `write` encodes it, later, into the buffer that the worker gets. */
+  /** Adds a send of a run, whose id the client has chosen. The worker encodes it. */
   addSend(
     partition: number,
     requestId: number,
     waitsForMailbox: boolean,
-    length: number,
-    write: (target: Buffer, at: number) => void,
+    run: LikeEnvelopes,
+    own: OwnFields,
   ): void {
-    const flags = CHOSEN_ID | (waitsForMailbox ? WAITS_FOR_MAILBOX : 0);
-    this.#rows.push(partition, requestId, flags, length, 0, 0, 0);
-    this.#envelopes.push(write);
-    this.#bytes += length;
+    const gap = own.receiverFrom - this.#runTo;
+    const from =
+      run === this.#run && gap >= 0 && gap <= GAP_BYTES_MAX ? this.#runTo : own.receiverFrom;
+    if (run !== this.#run) {
+      const { offset, length } = this.#packer.add(run.model, 0, run.model.length);
+      this.#rows.push(MODEL, offset, offset + length);
+    }
+    this.#run = run;
+    this.#runTo = own.contentTo;
+    const shift = this.#packer.add(run.source, from, own.contentTo - from).offset - from;
+    const flags = OF_RUN | CHOSEN_ID | (waitsForMailbox ? WAITS_FOR_MAILBOX : 0);
+    this.#rows.push(flags, partition, requestId, own.receiverFrom + shift, own.receiverTo + shift);
+    this.#rows.push(
+      own.idFrom + shift,
+      own.idTo + shift,
+      own.contentFrom + shift,
+      own.contentTo + shift,
+    );
   }
 
   finish(): SubmitMessages {
-    return { kind: "submit", rows: this.#rows, bytes: new Uint8Array(this.#joined()) };
-  }
-
-  #joined(): ArrayBuffer {
-    const [first] = this.#envelopes;
+    const only = this.#rows.length === ENVELOPE_ROW ? this.#lastEnvelope : undefined;
     // Copying a large envelope would block this thread, so its buffer is transferred. A small one is in a pooled buffer, which can't be transferred.
-    const isWhole =
-      this.#envelopes.length === 1 &&
-      first instanceof Buffer &&
-      first.buffer instanceof ArrayBuffer &&
-      first.length === first.buffer.byteLength;
-    if (isWhole) return first.buffer;
-    const joined = Buffer.allocUnsafeSlow(this.#bytes);
-    let at = 0;
-    for (const [i, envelope] of this.#envelopes.entries()) {
-      if (typeof envelope === "function") envelope(joined, at);
-      else envelope.copy(joined, at);
-      at += this.#rows[i * SUBMISSION_ROW + 3]!;
-    }
-    return joined.buffer;
+    const bytes =
+      only?.buffer instanceof ArrayBuffer && only.length === only.buffer.byteLength
+        ? new Uint8Array(only.buffer)
+        : this.#packer.finish();
+    return { kind: "submit", rows: this.#rows, bytes };
   }
 }
 
@@ -90,22 +105,43 @@ export function eachSubmission(
 ): void {
   const { rows } = message;
   const bytes = asBuffer(message.bytes);
-  for (let at = 0, offset = 0; at < rows.length; at += SUBMISSION_ROW) {
-    const flags = rows[at + 2]!;
+  let run: LikeEnvelopes | undefined;
+  for (let at = 0; at < rows.length;) {
+    const flags = rows[at]!;
+    if (flags === MODEL) {
+      run = new LikeEnvelopes(bytes.subarray(rows[at + 1], rows[at + 2]), bytes);
+      at += MODEL_ROW;
+      continue;
+    }
+    const isOfRun = (flags & OF_RUN) !== 0;
     const hasTicket = (flags & TICKET) !== 0;
-    take(rows[at]!, {
-      requestId: rows[at + 1]!,
+    take(rows[at + 1]!, {
+      requestId: rows[at + 2]!,
       chosenId: (flags & CHOSEN_ID) !== 0,
       wantsReply: (flags & WANTS_REPLY) !== 0,
       isLookup: (flags & LOOKUP) !== 0,
       isImpatient: (flags & IMPATIENT) !== 0,
       waitsForMailbox: (flags & WAITS_FOR_MAILBOX) !== 0,
       ticket: hasTicket
-        ? { router: rows[at + 4]!, n: rows[at + 5]!, floor: rows[at + 6]! }
+        ? { router: rows[at + 5]!, n: rows[at + 6]!, floor: rows[at + 7]! }
         : undefined,
-      envelope: bytes.subarray(offset, (offset += rows[at + 3]!)),
+      envelope: isOfRun
+        ? run!.encode(ownFieldsAt(rows, at + 3))
+        : bytes.subarray(rows[at + 3], rows[at + 4]),
     });
+    at += isOfRun ? OF_RUN_ROW : ENVELOPE_ROW;
   }
+}
+
+function ownFieldsAt(rows: readonly number[], at: number): OwnFields {
+  return {
+    receiverFrom: rows[at]!,
+    receiverTo: rows[at + 1]!,
+    idFrom: rows[at + 2]!,
+    idTo: rows[at + 3]!,
+    contentFrom: rows[at + 4]!,
+    contentTo: rows[at + 5]!,
+  };
 }
 
 export function packResults(results: readonly ClientResult[]): ClientResults {

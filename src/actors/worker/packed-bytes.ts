@@ -7,7 +7,9 @@ export class Packer {
 
   add(bytes: Uint8Array, offset: number, length: number): Packed {
     const packed = { offset: this.total, length };
-    this.pieces.push({ bytes, offset, length });
+    const last = this.pieces.at(-1);
+    if (last?.bytes === bytes && last.offset + last.length === offset) last.length += length;
+    else this.pieces.push({ bytes, offset, length });
     this.total += length;
     return packed;
   }

@@ -1,4 +1,5 @@
 /** Encodes the answers of one response of ExchangeMessages, in their order. The answer to a send of a run needs no object. */
+import { copyShort } from "../../base/bytes.ts";
 import { ExchangeMessagesResponse, type MessageAnswer } from "../../gen/caxton/v1/message.ts";
 import type { SentAnswer } from "../service/send-runs.ts";
 
@@ -44,7 +45,7 @@ export class AnswerWriter {
     this.#field(ANSWER.callId, callId);
     this.#field(ANSWER.sent, sentBytes);
     this.#field(SENT.id, idBytes);
-    for (let at = idFrom; at < idTo; at++) this.#chunk[this.#at++] = names[at]!;
+    this.#at = copyShort(names, idFrom, idTo, this.#chunk, this.#at);
     this.#field(SENT.duplicate, Number(duplicate));
     this.#field(SENT.partition, partition);
     this.#field(SENT.frame, frame);

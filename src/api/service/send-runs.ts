@@ -6,6 +6,7 @@
  * 3. The answers need only copies of the receivers and ids, so they keep no request, whose other calls may be large.
  */
 import type { RunListener, RunSend, SendInput } from "../../actors/contract/index.ts";
+import { copyShort } from "../../base/bytes.ts";
 import { MessageCall } from "../../gen/caxton/v1/message.ts";
 import type { Passage } from "../pipeline.ts";
 import { RequestRecord } from "../request.ts";
@@ -58,7 +59,7 @@ export function makeRun(batch: RunBatch, run: CallRun): boolean {
     run.sends.length,
   );
   if (entered === undefined) return false;
-  const listener = new RunAnswers(batch, answersOf(run), entered, record);
+  const listener = new RunAnswers(batch, new RunNames(run), entered, record);
   api.kernel.messages.sendRun({ common, bytes: run.bytes, sends: run.sends }, listener);
   return true;
 }
@@ -88,37 +89,52 @@ function commonInput(
   }
 }
 
-function answersOf({ bytes, sends }: CallRun): SentAnswer[] {
-  let length = 0;
-  for (const send of sends) length += send.idTo - send.receiverFrom;
-  const names = Buffer.allocUnsafe(length);
-  let to = 0;
-  return sends.map((send) => {
-    const receiverFrom = to;
-    for (let at = send.receiverFrom; at < send.receiverTo; at++) names[to++] = bytes[at]!;
-    const idFrom = to;
-    for (let at = send.idFrom; at < send.idTo; at++) names[to++] = bytes[at]!;
-    const contentBytes = send.contentTo - send.contentFrom;
-    return { callId: send.callId, contentBytes, names, receiverFrom, idFrom, idTo: to };
-  });
+/** Numbers per send in `RunNames`: its call id, the size of its content, and the ends of its receiver and its id. */
+const ROW = 4;
+
+/** Keeps a `SentAnswer` for each send. An object for each would outlive several collections. */
+class RunNames {
+  readonly #names: Buffer;
+  readonly #rows: Uint32Array;
+
+  constructor({ bytes, sends }: CallRun) {
+    let length = 0;
+    for (const send of sends) length += send.idTo - send.receiverFrom;
+    const names = (this.#names = Buffer.allocUnsafe(length));
+    const rows = (this.#rows = new Uint32Array(sends.length * ROW));
+    let [row, to] = [0, 0];
+    for (const send of sends) {
+      rows[row++] = send.callId;
+      rows[row++] = send.contentTo - send.contentFrom;
+      rows[row++] = to = copyShort(bytes, send.receiverFrom, send.receiverTo, names, to);
+      rows[row++] = to = copyShort(bytes, send.idFrom, send.idTo, names, to);
+    }
+  }
+
+  at(index: number): SentAnswer {
+    const [rows, row] = [this.#rows, index * ROW];
+    return {
+      callId: rows[row]!,
+      contentBytes: rows[row + 1]!,
+      names: this.#names,
+      receiverFrom: index === 0 ? 0 : rows[row - 1]!,
+      idFrom: rows[row + 2]!,
+      idTo: rows[row + 3]!,
+    };
+  }
 }
 
 type Entered = Pick<Passage, "grant" | "version">;
 
 class RunAnswers implements RunListener {
   readonly #batch: RunBatch;
-  readonly #answers: readonly SentAnswer[];
+  readonly #answers: RunNames;
   readonly #entered: Entered;
   readonly #record: RequestRecord;
   /** Accepted sends that the metrics have not counted yet. */
   #uncounted = 0;
 
-  constructor(
-    batch: RunBatch,
-    answers: readonly SentAnswer[],
-    entered: Entered,
-    record: RequestRecord,
-  ) {
+  constructor(batch: RunBatch, answers: RunNames, entered: Entered, record: RequestRecord) {
     this.#batch = batch;
     this.#answers = answers;
     this.#entered = entered;
@@ -127,7 +143,7 @@ class RunAnswers implements RunListener {
 
   accepted(index: number, duplicate: boolean, partition: number, frame: number): void {
     const { gate, metrics } = this.#batch.api;
-    const answer = this.#answers[index]!;
+    const answer = this.#answers.at(index);
     if (gate.version !== this.#entered.version) {
       const id = answer.names.toString("latin1", answer.idFrom, answer.idTo);
       this.#callOf(answer).succeeded({ id, duplicate, partition, frame });
@@ -139,7 +155,7 @@ class RunAnswers implements RunListener {
   }
 
   failed(index: number, error: unknown): void {
-    this.#callOf(this.#answers[index]!).failed(error);
+    this.#callOf(this.#answers.at(index)).failed(error);
   }
 
   #count(): void {

@@ -3,7 +3,7 @@
  *
  * Owns the messages of clients that are in flight, and the batches that are sent to the workers.
  * 1. A message's request ends exactly once: with its result, at its deadline, or when its partition is lost.
- * 2. The bytes in flight to one worker are limited (limits.inflightBytesMax), with a share reserved for small namespaces. Further messages are refused.
+ * 2. Messages beyond the limits of bytes-in-flight.ts are refused.
  * 3. A partition answers a query when everything in the answer is durable, and confirms a change when the change is durable.
  * 4. The answer to a query includes every change that any node acknowledged before the query, unless the query sets `allowsStale`.
  */
@@ -14,15 +14,15 @@ import type {
   PartitionQuery,
 } from "../cluster-port.ts";
 import type { NodeHealth } from "../health/node-health.ts";
+import { BytesInFlight, type BytesInFlightPorts, type NamespaceLoad } from "./bytes-in-flight.ts";
 import type { OwnershipCheck } from "./ownership-check.ts";
+import { errorOf } from "./result-errors.ts";
+import { RunInFlight } from "./run-in-flight.ts";
 import { unavailable } from "../unavailable.ts";
 import type { WorkerPool } from "../worker-pool.ts";
 import { randomUUID } from "node:crypto";
 import { Batches } from "../../../base/collections/batches.ts";
-import { CaxtonError, type ErrorCode, ERRORS, hasCode } from "../../../base/errors.ts";
-import type { NodeLimits } from "../../../base/config/config-schema.ts";
-import { SMALL_MESSAGE_BYTES_MAX } from "../../../base/config/limit-bounds.ts";
-import { isOverShare } from "../../../base/reserved-share.ts";
+import { CaxtonError, hasCode } from "../../../base/errors.ts";
 import {
   agentOf,
   escapeAddress,
@@ -59,32 +59,17 @@ import { REPLY_GONE } from "../../partition/state/client-ids.ts";
 import { SubmissionRows, unpackResults } from "../../worker/client-rows.ts";
 import type { ClientResults } from "../../worker/from-worker.ts";
 
-const RETRY_AFTER_MS = 100;
+/** A run takes whole blocks of this many request ids, so that finding it needs no entry for each send. */
+const BLOCK_IDS = 32;
 const DESTINATIONS_MAX = 10_000;
 const CHANGES: ReadonlySet<string> = new Set(["replace", "cancel", "task-claim"]);
 const CLIENT_NAME = /^[^/\0]{1,128}$/;
 
-interface NamespaceLoad {
-  readonly name: string;
-  /** Bytes of this namespace's messages in flight, by lane. */
-  readonly bytesInFlight: (number | undefined)[];
-}
-
-interface Reservation {
+interface Request {
   readonly partition: number;
-  /** Index in `bytesInFlight`. */
   readonly lane: number;
   readonly namespace: NamespaceLoad;
   readonly bytes: number;
-}
-
-/** A send of a run. */
-interface RunRequest extends Reservation {
-  readonly listener: RunListener;
-  readonly index: number;
-}
-
-interface Request extends Reservation {
   readonly id: string;
   /** Undefined for a send. */
   readonly timer: NodeJS.Timeout | undefined;
@@ -98,10 +83,9 @@ interface Destination {
   readonly namespace: NamespaceLoad;
 }
 
-export interface LocalPartitionsPorts {
+export interface LocalPartitionsPorts extends BytesInFlightPorts {
   readonly pool: WorkerPool;
   readonly partitions: number;
-  readonly limits: NodeLimits;
   readonly log: PartsLog;
   readonly health: NodeHealth;
   readonly outputs: Pick<RecentOutputs, "answer">;
@@ -111,32 +95,32 @@ export interface LocalPartitionsPorts {
   checkChange(agent: string, control: Control): Promise<void>;
   /** Reads the records of the agents again, so that the workers know all revisions. */
   refreshAgents(): Promise<void>;
-  hasAgentsOutside(namespace: string): boolean;
   /** Called when a change of an agent or of a schedule is durable. */
   agentChanged(partition: number): void;
 }
 
 export class LocalPartitions implements PartitionCalls {
   private readonly ports: LocalPartitionsPorts;
-  private readonly requests = new Map<number, Request | RunRequest>();
+  private readonly requests = new Map<number, Request>();
+  /** The runs in flight, by each of their blocks. */
+  private readonly runs = new Map<number, RunInFlight>();
   /**
    * Batches by worker. Posting a message to a thread takes longer than handling a small message, so all messages of one turn
    * of the event loop share a post.
    */
   private readonly batches: Batches<SubmissionRows>;
-  private readonly bytesInFlight: (number | undefined)[] = [];
+  private readonly bytesInFlight: BytesInFlight;
   /**
    * Cache of parsed addresses, keyed by the address as clients write it. Parsing an address takes longer than all other
    * work for a small message.
    */
   private readonly destinations = new Map<string, Destination>();
-  /** The load of each namespace that has a cached destination or a request in flight, by name. */
-  private readonly namespaces = new Map<string, NamespaceLoad>();
   private lastRequestId = 0;
   accepted = 0;
 
   constructor(ports: LocalPartitionsPorts) {
     this.ports = ports;
+    this.bytesInFlight = new BytesInFlight(ports);
     this.batches = new Batches(
       () => new SubmissionRows(),
       (worker, rows) => {
@@ -150,29 +134,40 @@ export class LocalPartitions implements PartitionCalls {
     return this.submit(input, undefined, ticket) as Promise<SendResult>;
   }
 
-  sendRun({ common, bytes: source, sends }: SendRun, listener: RunListener): void {
-    const { pool, partitions } = this.ports;
+  sendRun({ common, bytes, sends }: SendRun, listener: RunListener): void {
+    let model;
+    try {
+      model = this.prepare(common);
+    } catch (error) {
+      for (const index of sends.keys()) listener.failed(index, error);
+      return;
+    }
+    const firstId = (blockOf(this.lastRequestId) + 1) * BLOCK_IDS;
+    const run = new RunInFlight(
+      firstId,
+      sends.length,
+      listener,
+      model.namespace,
+      this.bytesInFlight,
+    );
+    for (const block of blocksOf(run)) {
+      this.runs.set(block, run);
+      this.lastRequestId = (block + 1) * BLOCK_IDS - 1;
+    }
+    const envelopes = new LikeEnvelopes(model.envelope, bytes);
     const waitsForMailbox = common.waitsForMailbox === true;
-    let model: { readonly namespace: NamespaceLoad; readonly envelopes: LikeEnvelopes } | undefined;
     for (const [index, send] of sends.entries()) {
       try {
-        if (model === undefined) {
-          const { namespace, envelope } = this.prepare(common);
-          model = { namespace, envelopes: new LikeEnvelopes(envelope, source) };
-        }
-        const { namespace, envelopes } = model;
-        const partition = partitionOf(send.hash, partitions);
-        const worker = pool.workerOf(partition);
-        const bytes = envelopes.lengthOf(send);
-        const lane = this.reserve(partition, worker, namespace, bytes);
-        const requestId = ++this.lastRequestId;
-        this.requests.set(requestId, { partition, lane, namespace, bytes, listener, index });
-        const write = (target: Buffer, at: number): void => envelopes.write(send, target, at);
-        this.batches.openFor(worker).addSend(partition, requestId, waitsForMailbox, bytes, write);
+        const partition = partitionOf(send.hash, this.ports.partitions);
+        const worker = this.workerFor(partition);
+        run.begin(index, partition, worker, envelopes.lengthOf(send));
+        const rows = this.batches.openFor(worker);
+        rows.addSend(partition, firstId + index, waitsForMailbox, envelopes, send);
       } catch (error) {
         listener.failed(index, error);
       }
     }
+    this.forgetIfEnded(run);
   }
 
   ask(input: AskInput): Promise<AskResult> {
@@ -274,18 +269,14 @@ export class LocalPartitions implements PartitionCalls {
     if (known !== undefined) return known;
     const receiver = escapeAddress(text);
     const partition = partitionOf(hashAddressText(receiver), this.ports.partitions);
-    if (this.destinations.size === DESTINATIONS_MAX) this.clearDestinations();
-    const name = namespaceOf(receiver);
-    const namespace = this.namespaces.getOrInsert(name, { name, bytesInFlight: [] });
+    if (this.destinations.size === DESTINATIONS_MAX) {
+      this.destinations.clear();
+      this.bytesInFlight.forgetIdle();
+    }
+    const namespace = this.bytesInFlight.loadOf(namespaceOf(receiver));
     const destination = { receiver, partition, namespace };
     this.destinations.set(text, destination);
     return destination;
-  }
-
-  private clearDestinations(): void {
-    this.destinations.clear();
-    for (const { name, bytesInFlight } of this.namespaces.values())
-      if (!bytesInFlight.some(Boolean)) this.namespaces.delete(name);
   }
 
   /** Submits an ask if `timeoutMs` is set, and otherwise a send. Never throws: a refused message rejects the promise, like any other failure. */
@@ -300,8 +291,8 @@ export class LocalPartitions implements PartitionCalls {
         input,
         wantsReply ? FLAG_WANTS_REPLY : 0,
       );
-      const worker = this.ports.pool.workerOf(partition);
-      const lane = this.reserve(partition, worker, namespace, envelope.length);
+      const worker = this.workerFor(partition);
+      const lane = this.bytesInFlight.reserve(worker, namespace, envelope.length);
       const requestId = ++this.lastRequestId;
       const timer = wantsReply ? this.startTimeout(requestId, partition, id, timeoutMs) : undefined;
       const bytes = envelope.length;
@@ -328,36 +319,11 @@ export class LocalPartitions implements PartitionCalls {
     });
   }
 
-  /**
-   * Counts the bytes as in flight, and returns their lane. Each worker has a second lane for large messages, which would leave no space for the
-   * small ones. Throws if the partition accepts no message now.
-   */
-  private reserve(
-    partition: number,
-    worker: number,
-    namespace: NamespaceLoad,
-    bytes: number,
-  ): number {
+  /** Returns the worker that takes a message. Throws if the partition accepts no message now. */
+  private workerFor(partition: number): number {
     const refusal = this.ports.health.messageRefusal(partition);
     if (refusal !== undefined) throw refusal;
-    const { limits } = this.ports;
-    const isLarge = bytes > SMALL_MESSAGE_BYTES_MAX && limits.largeInflightBytesMax > 0;
-    const lane = 2 * worker + Number(isLarge);
-    const inFlight = this.bytesInFlight[lane] ?? 0;
-    const name = isLarge ? "largeInflightBytesMax" : "inflightBytesMax";
-    const max = limits[name];
-    const own = namespace.bytesInFlight[lane] ?? 0;
-    if (inFlight + bytes > max && inFlight > 0) {
-      const text = `${inFlight} bytes are in flight; limits.${name} is ${max}.`;
-      throw refusalError("OVERLOADED", text);
-    }
-    if (isOverShare(inFlight + bytes, own, max) && this.ports.hasAgentsOutside(namespace.name)) {
-      const text = `${own} bytes are in flight to the namespace ${namespace.name}. The rest of limits.${name} is left to other namespaces.`;
-      throw refusalError("OVERLOADED", text);
-    }
-    this.bytesInFlight[lane] = inFlight + bytes;
-    namespace.bytesInFlight[lane] = own + bytes;
-    return lane;
+    return this.ports.pool.workerOf(partition);
   }
 
   private startTimeout(
@@ -376,41 +342,40 @@ export class LocalPartitions implements PartitionCalls {
     return timer;
   }
 
-  private take(requestId: number): Request | RunRequest | undefined {
+  private take(requestId: number): Request | undefined {
     const request = this.requests.get(requestId);
     if (request === undefined) return undefined;
     this.requests.delete(requestId);
-    if ("timer" in request) clearTimeout(request.timer);
-    this.bytesInFlight[request.lane]! -= request.bytes;
-    request.namespace.bytesInFlight[request.lane]! -= request.bytes;
+    clearTimeout(request.timer);
+    this.bytesInFlight.release(request.lane, request.namespace, request.bytes);
     return request;
   }
 
   private fail(requestId: number, error: CaxtonError): void {
-    const request = this.take(requestId);
-    if (request !== undefined && "listener" in request)
-      request.listener.failed(request.index, error);
-    else request?.reject(error);
+    this.take(requestId)?.reject(error);
   }
 
   results(message: ClientResults): void {
     for (const result of unpackResults(message)) {
-      if (result.kind === "refused" || result.kind === "failure") {
-        this.fail(result.requestId, errorOf(result));
-        continue;
+      const { requestId } = result;
+      const isFailed = result.kind === "refused" || result.kind === "failure";
+      const run = this.runs.get(blockOf(requestId));
+      if (run !== undefined) {
+        const index = requestId - run.firstId;
+        if (isFailed) run.failed(index, errorOf(result));
+        else if (run.accepted(index, result.duplicate, result.frame!)) this.accepted++;
+        this.forgetIfEnded(run);
+      } else if (isFailed) {
+        this.fail(requestId, errorOf(result));
+      } else {
+        const request = this.take(requestId);
+        if (request !== undefined) this.finish(request, result);
       }
-      const request = this.take(result.requestId);
-      if (request === undefined) continue;
-      if ("listener" in request) {
-        this.accepted++;
-        request.listener.accepted(
-          request.index,
-          result.duplicate,
-          request.partition,
-          result.frame!,
-        );
-      } else this.finish(request, result);
     }
+  }
+
+  private forgetIfEnded(run: RunInFlight): void {
+    if (run.isEnded) for (const block of blocksOf(run)) this.runs.delete(block);
   }
 
   private async finishLarge(
@@ -459,30 +424,21 @@ export class LocalPartitions implements PartitionCalls {
     for (const [requestId, { partition }] of this.requests) {
       if (partitions?.has(partition) !== false) this.fail(requestId, error);
     }
+    for (const run of new Set(this.runs.values())) {
+      run.failAll(error, partitions);
+      this.forgetIfEnded(run);
+    }
   }
+}
+
+const blockOf = (requestId: number): number => Math.floor(requestId / BLOCK_IDS);
+
+function* blocksOf({ firstId, length }: RunInFlight): Generator<number> {
+  for (let id = firstId; id < firstId + length; id += BLOCK_IDS) yield blockOf(id);
 }
 
 /** Returns the number of the ask that an event belongs to, or 0 if the text is not a token. */
 function correlationOf(eventToken: string): bigint {
   const ask = askOf(eventToken);
   return Number.isSafeInteger(ask) && ask > 0 ? BigInt(ask) : 0n;
-}
-
-function errorOf(result: {
-  kind: "refused" | "failure";
-  code: string;
-  reason: string;
-}): CaxtonError {
-  const { kind, code, reason } = result;
-  if (kind === "refused") return refusalError(code as ErrorCode, reason);
-  const known = Object.hasOwn(ERRORS, code) ? (code as ErrorCode) : "AGENT_FAILED";
-  return new CaxtonError(known, reason, { isAfterEffect: true });
-}
-
-function refusalError(code: ErrorCode, reason: string): CaxtonError {
-  return new CaxtonError(code, reason, {
-    retryAfterMs: ERRORS[code].retryable ? RETRY_AFTER_MS : undefined,
-    // A message never reaches a partition's intake while the storage is really full.
-    isGrowthRefusal: code === "STORAGE_FULL",
-  });
 }
