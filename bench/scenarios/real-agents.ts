@@ -24,6 +24,8 @@ export interface RealAgentsOptions extends ScenarioOptions {
   readonly actors: number;
   /** Number of measured messages to each actor. */
   readonly messages: number;
+  /** Time for which a server is left idle before its memory is read. It collects its garbage in two steps, many seconds apart. */
+  readonly idleSeconds: number;
   /** Commit to compare with. Empty for none. */
   readonly before: string;
 }
@@ -95,7 +97,10 @@ function inPlainProcess(chat: Chat, folder: string, options: RealAgentsOptions):
       ? ["python3", "-B", join(PLAIN, "main.py")]
       : [...NODE, join(PLAIN, "main.ts")];
   return withProgram([...program, folder], (child) =>
-    measureLive({ pid: child.pid, ask: (actor) => child.ask(`${actor} ${QUESTION}`) }, options),
+    measureLive(
+      { pid: child.pid, ask: (actor) => child.ask(`${actor} ${QUESTION}`) },
+      { ...options, idleSeconds: 0 },
+    ),
   );
 }
 
@@ -149,7 +154,10 @@ async function inCaxton(
 async function measureLive(host: Host, options: RealAgentsOptions) {
   const { actors } = options;
   const half = Math.floor(actors / 2);
-  const memoryMb = (): Promise<number> => settledMb(() => ownMemoryMbOf(host.pid));
+  const memoryMb = async (): Promise<number> => {
+    await sleep(options.idleSeconds * 1000);
+    return settledMb(() => ownMemoryMbOf(host.pid));
+  };
   // The first half also pays for compiled code and grown heaps. The second half adds only actors.
   await beginChats(host, 0, half);
   const halfMb = await memoryMb();

@@ -134,7 +134,7 @@ test("live actors are counted against the server's memory", async () => {
 });
 
 test("a chat is measured live, passivated and in plain Node.js", async () => {
-  const sizes = ["--actors", "10", "--messages", "2", "--before", ""];
+  const sizes = ["--actors", "10", "--messages", "2", "--idle-seconds", "0", "--before", ""];
   const report = await bench("real-agents", "--agents", "agents", ...sizes);
   expectFigures(report, [
     "agents_cpu_ms_per_message",
