@@ -113,7 +113,7 @@ const SCENARIOS = [
   scenario("tasks", "tasks in outside programs, beside DBOS", flags.tasks, tasks, "shared"),
   scenario(
     "cluster-throughput",
-    "processor time of messages on one, two and three nodes",
+    "CPU time of messages on one, two and three nodes",
     flags.clusterThroughput,
     clusterThroughput,
     "shared",

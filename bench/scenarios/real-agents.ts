@@ -138,6 +138,8 @@ async function inCaxton(
   const fewLive = [`limits.liveActorsMax=${Math.ceil(options.actors * LIVE_SHARE)}`];
   const woken = await withServer(fewLive, async (host) => {
     await beginChats(host, 0, options.actors);
+    // Its latencies are compared with those of the first server, which was idle too.
+    await sleep(options.idleSeconds * 1000);
     return measureMessages(host, options, "passivated");
   });
   return {

@@ -9,12 +9,12 @@ import {
   envelopeParts,
 } from "./envelope.ts";
 
-/** Offsets of the fields in which an envelope differs from a model. The receiver comes first, and the content last. */
+/** Offsets of the fields in which an envelope differs from a model. They lie in this order. */
 export interface OwnFields {
-  readonly idFrom: number;
-  readonly idTo: number;
   readonly receiverFrom: number;
   readonly receiverTo: number;
+  readonly idFrom: number;
+  readonly idTo: number;
   readonly contentFrom: number;
   readonly contentTo: number;
 }

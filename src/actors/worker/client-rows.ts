@@ -17,8 +17,8 @@ import type { SubmitMessages } from "./to-worker.ts";
  */
 const ENVELOPE_ROW = 8;
 /** A send of a run is not encoded yet. Its row ends with its `OwnFields`. */
-const OF_RUN_ROW = 9;
-/** Precedes the sends of a run, with the offsets of their model. */
+const RUN_SEND_ROW = 9;
+/** A row with the offsets of their model precedes the sends of a run. */
 const MODEL_ROW = 3;
 const CHOSEN_ID = 1;
 const WANTS_REPLY = 2;
@@ -26,7 +26,7 @@ const LOOKUP = 4;
 const IMPATIENT = 8;
 const WAITS_FOR_MAILBOX = 16;
 const TICKET = 32;
-const OF_RUN = 64;
+const RUN_SEND = 64;
 const MODEL = 128;
 /** Up to this many bytes between two sends of a run are copied with them, because one copy is faster than two. */
 const GAP_BYTES_MAX = 128;
@@ -40,9 +40,9 @@ export class SubmissionRows {
   readonly #rows: number[] = [];
   readonly #packer = new Packer();
   #lastEnvelope: Buffer | undefined;
-  /** The run of the last send that `addSend` has added, and the end of this send in the run's source. */
-  #run: LikeEnvelopes | undefined;
-  #runTo = 0;
+  /** The encoder of the last send that `addSend` has added, and the end of this send in the encoder's source. */
+  #envelopes: LikeEnvelopes | undefined;
+  #sourceTo = 0;
 
   /** The caller must not use the envelope afterwards, because its buffer may be transferred. */
   add(partition: number, submission: ClientSubmission): void {
@@ -65,20 +65,22 @@ export class SubmissionRows {
     partition: number,
     requestId: number,
     waitsForMailbox: boolean,
-    run: LikeEnvelopes,
+    envelopes: LikeEnvelopes,
     own: OwnFields,
   ): void {
-    const gap = own.receiverFrom - this.#runTo;
+    const gap = own.receiverFrom - this.#sourceTo;
     const from =
-      run === this.#run && gap >= 0 && gap <= GAP_BYTES_MAX ? this.#runTo : own.receiverFrom;
-    if (run !== this.#run) {
-      const { offset, length } = this.#packer.add(run.model, 0, run.model.length);
+      envelopes === this.#envelopes && gap >= 0 && gap <= GAP_BYTES_MAX
+        ? this.#sourceTo
+        : own.receiverFrom;
+    if (envelopes !== this.#envelopes) {
+      const { offset, length } = this.#packer.add(envelopes.model, 0, envelopes.model.length);
       this.#rows.push(MODEL, offset, offset + length);
     }
-    this.#run = run;
-    this.#runTo = own.contentTo;
-    const shift = this.#packer.add(run.source, from, own.contentTo - from).offset - from;
-    const flags = OF_RUN | CHOSEN_ID | (waitsForMailbox ? WAITS_FOR_MAILBOX : 0);
+    this.#envelopes = envelopes;
+    this.#sourceTo = own.contentTo;
+    const shift = this.#packer.add(envelopes.source, from, own.contentTo - from).offset - from;
+    const flags = RUN_SEND | CHOSEN_ID | (waitsForMailbox ? WAITS_FOR_MAILBOX : 0);
     this.#rows.push(flags, partition, requestId, own.receiverFrom + shift, own.receiverTo + shift);
     this.#rows.push(
       own.idFrom + shift,
@@ -105,15 +107,15 @@ export function eachSubmission(
 ): void {
   const { rows } = message;
   const bytes = asBuffer(message.bytes);
-  let run: LikeEnvelopes | undefined;
+  let envelopes: LikeEnvelopes | undefined;
   for (let at = 0; at < rows.length;) {
     const flags = rows[at]!;
     if (flags === MODEL) {
-      run = new LikeEnvelopes(bytes.subarray(rows[at + 1], rows[at + 2]), bytes);
+      envelopes = new LikeEnvelopes(bytes.subarray(rows[at + 1], rows[at + 2]), bytes);
       at += MODEL_ROW;
       continue;
     }
-    const isOfRun = (flags & OF_RUN) !== 0;
+    const isRunSend = (flags & RUN_SEND) !== 0;
     const hasTicket = (flags & TICKET) !== 0;
     take(rows[at + 1]!, {
       requestId: rows[at + 2]!,
@@ -125,11 +127,11 @@ export function eachSubmission(
       ticket: hasTicket
         ? { router: rows[at + 5]!, n: rows[at + 6]!, floor: rows[at + 7]! }
         : undefined,
-      envelope: isOfRun
-        ? run!.encode(ownFieldsAt(rows, at + 3))
+      envelope: isRunSend
+        ? envelopes!.encode(ownFieldsAt(rows, at + 3))
         : bytes.subarray(rows[at + 3], rows[at + 4]),
     });
-    at += isOfRun ? OF_RUN_ROW : ENVELOPE_ROW;
+    at += isRunSend ? RUN_SEND_ROW : ENVELOPE_ROW;
   }
 }
 

@@ -92,7 +92,7 @@ function commonInput(
 /** Numbers per send in `RunNames`: its call id, the size of its content, and the ends of its receiver and its id. */
 const ROW = 4;
 
-/** Keeps a `SentAnswer` for each send. An object for each would outlive several collections. */
+/** Builds the `SentAnswer` of a send when its result arrives. An object that waited would outlive several garbage collections. */
 class RunNames {
   readonly #names: Buffer;
   readonly #rows: Uint32Array;

@@ -1,7 +1,7 @@
 /**
  * Limits the bytes of clients' messages that are in flight to each worker (limits.inflightBytesMax), and keeps a share for small namespaces.
  *
- * Each worker has a second lane for large messages, which would leave no space for the small ones.
+ * Large messages have their own lane to each worker, so that they leave space for small ones.
  */
 import type { NodeLimits } from "../../../base/config/config-schema.ts";
 import { SMALL_MESSAGE_BYTES_MAX } from "../../../base/config/limit-bounds.ts";

@@ -1,4 +1,4 @@
-/** The sends of one run that wait for their results. They are numbers in one array, because an object for each would outlive several collections. */
+/** The sends of one run that wait for their results. They are numbers in one array, because an object for each would outlive several garbage collections. */
 import type { RunListener } from "../../contract/messages.ts";
 import type { BytesInFlight, NamespaceLoad } from "./bytes-in-flight.ts";
 
@@ -12,7 +12,7 @@ export class RunInFlight {
   readonly #rows: Uint32Array;
   readonly #listener: RunListener;
   readonly #namespace: NamespaceLoad;
-  readonly #bytes: BytesInFlight;
+  readonly #bytesInFlight: BytesInFlight;
   #waiting = 0;
 
   constructor(
@@ -20,14 +20,14 @@ export class RunInFlight {
     length: number,
     listener: RunListener,
     namespace: NamespaceLoad,
-    bytes: BytesInFlight,
+    bytesInFlight: BytesInFlight,
   ) {
     this.firstId = firstId;
     this.length = length;
     this.#rows = new Uint32Array(length * ROW);
     this.#listener = listener;
     this.#namespace = namespace;
-    this.#bytes = bytes;
+    this.#bytesInFlight = bytesInFlight;
   }
 
   get isEnded(): boolean {
@@ -37,7 +37,7 @@ export class RunInFlight {
   /** Throws OVERLOADED if the worker has no space for the send. */
   begin(index: number, partition: number, worker: number, bytes: number): void {
     this.#rows[index * ROW] = partition;
-    this.#rows[index * ROW + 1] = this.#bytes.reserve(worker, this.#namespace, bytes);
+    this.#rows[index * ROW + 1] = this.#bytesInFlight.reserve(worker, this.#namespace, bytes);
     this.#rows[index * ROW + 2] = bytes;
     this.#waiting++;
   }
@@ -64,7 +64,7 @@ export class RunInFlight {
     const bytes = this.#rows[index * ROW + 2]!;
     if (bytes === 0) return false;
     this.#rows[index * ROW + 2] = 0;
-    this.#bytes.release(this.#rows[index * ROW + 1]!, this.#namespace, bytes);
+    this.#bytesInFlight.release(this.#rows[index * ROW + 1]!, this.#namespace, bytes);
     this.#waiting--;
     return true;
   }
