@@ -236,10 +236,10 @@ export function onCancel(handler: Handler, callback: (error: Error) => void): vo
   else callback(handler.cancellation.error);
 }
 
-const controllers = new WeakMap<Handler, AbortController>();
+const ofContexts = new WeakMap<Handler, AbortController>();
 
-/** Returns the controller of the handler's signal. The program must have AbortController. */
-export function controllerOf(handler: Handler): AbortController {
+/** Returns a controller that the handler's cancellation aborts, by default that of `ctx.signal`. The program must have AbortController. */
+export function controllerOf(handler: Handler, controllers = ofContexts): AbortController {
   let controller = controllers.get(handler);
   if (controller === undefined) {
     const made = (controller = new AbortController());

@@ -63,8 +63,10 @@ export interface Handler {
   replied: boolean;
   /** HTTP status of the reply that `ctx.reply` has sent. */
   earlyStatus?: number;
-  /** Set if the reply is a Response. The handler stays open until its body is sent. */
+  /** Set if the reply is a Response that was not sent at once. The handler stays open until its body is sent. */
   sending?: Promise<void> | undefined;
+  /** Gets the value of the handler's promise, and returns the value with which the handler ends, or a promise of it. */
+  check?: (value: unknown, handler: Handler) => unknown;
   atEnd?: Set<() => void> | undefined;
   /** Set when the handler's message is cancelled. */
   cancellation?: Stopping | undefined;
@@ -120,7 +122,7 @@ let own: Handler;
 /** The handler to which the host assigns the next effects. */
 let acting: Handler;
 /** Handlers other than `own` whose promise was settled in this turn. */
-let settled: Handler[] = [];
+const settled: Handler[] = [];
 
 /** Cancelled handlers whose promise is settled. They end with their last shielded code, which `Promise.all` does not wait for. */
 const ending = new Map<Handler, Outcome>();
@@ -167,20 +169,31 @@ export function begin(
   enter(handler);
   try {
     const value = code(handler);
-    if (value instanceof Promise) {
-      value.then(
-        (result: unknown) => {
-          returned(handler, result);
-        },
-        (error: unknown) => {
-          settle(handler, { kind: "failed", error });
-        },
-      );
-    } else if (typeof value === "object" || handler.sending !== undefined) returned(handler, value);
+    if (value instanceof Promise) void follow(handler, value);
+    else if (typeof value === "object" || handler.sending !== undefined) returned(handler, value);
     else handler.outcome = { kind: "returned", value };
   } catch (error) {
     handler.outcome = { kind: "failed", error };
   }
+}
+
+/** Ends the handler when its promise settles. An async function costs half as much as `then` with its closures. */
+async function follow(handler: Handler, promise: Promise<unknown>): Promise<void> {
+  let value: unknown;
+  try {
+    value = await promise;
+    chain.owner = handler;
+    if (handler.check !== undefined) {
+      value = handler.check(value, handler);
+      if (value instanceof Promise) value = await value;
+    }
+  } catch (error) {
+    chain.owner = handler;
+    handler.cancellation?.rejected(undefined, error);
+    settle(handler, { kind: "failed", error });
+    return;
+  }
+  returned(handler, value);
 }
 
 function returned(handler: Handler, value: unknown): void {
@@ -198,10 +211,10 @@ function returned(handler: Handler, value: unknown): void {
 
 /** Begins to send a Response as the reply. Returns false for any other value. */
 export function respond(handler: Handler, value: unknown): boolean {
-  handler.sending = web.serving?.respond(handler, value)?.catch((error: unknown) => {
-    settle(handler, { kind: "failed", error });
-  });
-  return handler.sending !== undefined;
+  const sending = web.serving?.respond(handler, value) ?? false;
+  if (typeof sending === "boolean") return sending;
+  handler.sending = sending.catch((error: unknown) => settle(handler, { kind: "failed", error }));
+  return true;
 }
 
 function settle(handler: Handler, outcome: Outcome): void {
@@ -551,13 +564,13 @@ export function finish(): number {
     // A failure of the turn would undo the compensation that has succeeded.
     else settled.push(own);
   }
-  const others = settled;
-  settled = [];
+  // Most turns end no other handler, and even a loop over an empty list is expensive.
+  const others = settled.length > 0 ? settled.splice(0) : undefined;
   if (own.outcome.kind !== "pending") runAll(own.atEnd);
-  for (const handler of others) runAll(handler.atEnd);
+  others?.forEach((handler) => runAll(handler.atEnd));
   runAll(atTurnEnd);
   runAll(beforeTimers);
-  for (const handler of others) finishOther(handler);
+  others?.forEach(finishOther);
   const { outcome } = own;
   if (outcome.kind === "pending") {
     if (own.number === 0) own.number = host.ownHandler();
@@ -626,6 +639,7 @@ export function rejected(promise: unknown, ...reason: unknown[]): void {
 }
 
 function reportRejections(): void {
+  if (unhandled.size === 0) return;
   for (const [promise, { reason, by }] of unhandled) {
     if (by.some(({ outcome }) => outcome.kind === "pending")) continue;
     unhandled.delete(promise);

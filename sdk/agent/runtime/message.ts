@@ -27,6 +27,8 @@ import { host } from "./host.ts";
 const HEADER_BYTES = 32;
 const AT_CONTENT_BYTES = 20;
 const AT_CORRELATION = 24;
+const LETTER_P = 0x70;
+const HYPHEN = 0x2d;
 /** More than a message has before its content: 64 KiB of fields, its id and its addresses. */
 export const ENVELOPE_BYTES_MAX = 72 * 1024;
 
@@ -37,6 +39,7 @@ interface Layout {
   readonly receiverAt: number;
   readonly extensionsAt: number;
   readonly contentAt: number;
+  httpHeaders?: Map<string, string>;
 }
 
 export class IncomingMessage implements Message {
@@ -67,9 +70,9 @@ export class IncomingMessage implements Message {
   /** Number of the ask that a reply answers, of the timer that fired, or of the handler that was cancelled. */
   get correlation(): number {
     // Like `content`, it does not need the layout.
+    const bytes = this.envelope;
     let value = 0;
-    for (let at = AT_CORRELATION + 7; at >= AT_CORRELATION; at--)
-      value = value * 256 + this.envelope[at]!;
+    for (let at = AT_CORRELATION + 7; at >= AT_CORRELATION; at--) value = value * 256 + bytes[at]!;
     return value;
   }
 
@@ -177,7 +180,7 @@ export class IncomingMessage implements Message {
   /** Passes the first value of each header that is meant for the program. */
   eachHeader(visit: (value: string, name: string) => void): void {
     // Does not store the headers, because the program may have frozen the message.
-    let headers = this.knownHeaders ?? this.readHeaders();
+    let headers = this.knownHeaders ?? this.readHeaders(false);
     // They are for the node. An agent that passed them on would change its own asks.
     if (headers.has(SHIELD_HEADER) || headers.has(CANCEL_HEADER)) {
       headers = new Map(headers);
@@ -189,27 +192,41 @@ export class IncomingMessage implements Message {
   }
 
   header(name: string): string | undefined {
-    return (this.knownHeaders ??= this.readHeaders()).get(name);
+    return (this.knownHeaders ??= this.readHeaders(false)).get(name);
   }
 
-  /** Each header is its name, a zero and its value. Calls of the host are slow, so it decodes all headers with a single call if it can. */
-  private readHeaders(): Map<string, string> {
+  /** Like `header`, for a name that begins with "http-". The node puts these last, so the client's headers need not be decoded. */
+  httpHeader(name: string): string | undefined {
+    return (this.layout.httpHeaders ??= this.readHeaders(true)).get(name);
+  }
+
+  /**
+   * Each header is its name, a zero and its value. Calls of the host are slow, so it decodes all headers with a single call if it can.
+   * With `isHttp`, it skips each name that lacks the last two characters of "http-" in their position.
+   */
+  private readHeaders(isHttp: boolean): Map<string, string> {
     const headers = new Map<string, string>();
     const envelope = this.envelope;
-    const { extensionsAt: base, contentAt } = this.layout;
-    let all: string | undefined;
-    for (let at = base, end = 0; at < contentAt; at = end) {
-      end = at + 4 + envelope[at + 2]! + 256 * envelope[at + 3]!;
+    const { extensionsAt, contentAt } = this.layout;
+    let all = "";
+    let base = 0;
+    let isAligned = false;
+    for (let at = extensionsAt, end = 0; at < contentAt; at = end) {
+      const start = at + 4;
+      end = start + envelope[at + 2]! + 256 * envelope[at + 3]!;
+      if (isHttp && (envelope[start + 4] !== HYPHEN || envelope[start + 3] !== LETTER_P)) continue;
       if (envelope[at] !== TAG_HEADER) continue;
-      all ??= this.decode(base, contentAt);
-      // No byte gives more than one UTF-16 unit, even an invalid one. So if the lengths are equal, each byte gave exactly one.
-      const isAligned = all.length === contentAt - base;
-      const zero = envelope.indexOf(0, at + 4);
-      if (zero < 0 || zero >= end) continue;
-      const name = isAligned ? all.slice(at + 4 - base, zero - base) : this.decode(at + 4, zero);
-      if (headers.has(name)) continue;
-      const value = isAligned ? all.slice(zero + 1 - base, end - base) : this.decode(zero + 1, end);
-      headers.set(name, value);
+      if (base === 0) {
+        all = this.decode((base = start), contentAt);
+        // No byte gives more than one UTF-16 unit, even an invalid one. So if the lengths are equal, each byte gave exactly one.
+        isAligned = all.length === contentAt - base;
+      }
+      const zero = isAligned ? base + all.indexOf("\0", start - base) : envelope.indexOf(0, start);
+      if (zero < start || zero >= end) continue;
+      headers.getOrInsert(
+        isAligned ? all.slice(start - base, zero - base) : this.decode(start, zero),
+        isAligned ? all.slice(zero + 1 - base, end - base) : this.decode(zero + 1, end),
+      );
     }
     return headers;
   }

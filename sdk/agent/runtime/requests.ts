@@ -12,8 +12,8 @@ export interface App {
 interface Serving {
   /** Passes the handler's message to the application, as a Request. */
   fetch(app: App, handler: Handler, ctx: Context): unknown;
-  /** Begins to send a Response as the handler's reply. Returns undefined for any other value. */
-  respond(handler: Handler, value: unknown): Promise<void> | undefined;
+  /** Sends a Response as the handler's reply. Returns true if that is done, a promise if it goes on, and false for any other value. */
+  respond(handler: Handler, value: unknown): Promise<void> | boolean;
   resume(handler: Handler, streamId: string): Response;
 }
 
@@ -34,5 +34,5 @@ export const web: {
 /** Returns a header that the node adds to requests. Other actors can set any header, so theirs don't count. */
 export function nodeHeader(message: IncomingMessage | undefined, name: string): string | undefined {
   if (message === undefined || (message.flags & FLAG_CLIENT) === 0) return undefined;
-  return message.header(name);
+  return message.httpHeader(name);
 }

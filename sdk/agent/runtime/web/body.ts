@@ -13,6 +13,8 @@ import { URLSearchParams } from "./url-search-params.ts";
 
 type Stream = ReadableStream<Uint8Array>;
 
+export const TEXT_TYPE = "text/plain;charset=UTF-8";
+export const JSON_TYPE = "application/json";
 const FORM = "application/x-www-form-urlencoded";
 
 /** Bytes that nothing changes any more. A body takes them without a copy, because an upload may be large. */
@@ -42,7 +44,7 @@ export class Body {
     if (source === undefined || source === null) return;
     if (typeof source === "string") {
       const values = valuesOf(this.headers);
-      if (!values.has("content-type")) values.set("content-type", ["text/plain;charset=UTF-8"]);
+      if (!values.has("content-type")) values.set("content-type", [TEXT_TYPE]);
       this.#content = host.encode(source) as Bytes;
       return;
     }
@@ -71,7 +73,7 @@ export class Body {
 
   get bodyUsed(): boolean {
     const content = this.#stream ?? this.#content;
-    if (this.#isUsed || content === undefined) return this.#isUsed;
+    if (this.#isUsed || content === undefined || content instanceof Uint8Array) return this.#isUsed;
     // A package may bring its own streams, which are usually those of web-streams-polyfill.
     const stream = content as { locked?: boolean; _disturbed?: boolean; [READABLE]?: Readable };
     return stream.locked === true || (stream[READABLE]?.isDisturbed ?? stream._disturbed) === true;
@@ -171,7 +173,7 @@ export class Body {
       if (content instanceof LongBody) return content.reader();
       const reader = content.getReader();
       return {
-        read: () => reader.read().then(({ value }) => value),
+        read: () => reader.read(),
         cancel: (reason) => void reader.cancel(reason).catch(() => undefined),
       };
     };

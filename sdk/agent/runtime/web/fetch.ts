@@ -13,9 +13,9 @@ import {
 } from "../../../../src/actors/message/http-parts.ts";
 import { refusalOfGlobal } from "../cancellation.ts";
 import { type Handler, running, tellNode } from "../handlers.ts";
-import { Body, signals } from "./body.ts";
+import { Body, JSON_TYPE, signals } from "./body.ts";
 import { define } from "./define.ts";
-import { Headers, valuesOf } from "./headers.ts";
+import { Headers, linesOf, valuesOf } from "./headers.ts";
 import { Call, type HttpMessage, LongBody } from "./http-call.ts";
 import { hrefOf } from "./url.ts";
 
@@ -37,12 +37,14 @@ interface RequestOptions {
 }
 
 /** Returns the signal that a request was given. */
-let signalOf: (request: Request) => AbortSignal | null;
+export let signalOf: (request: Request) => AbortSignal | null;
+/** Gives a request a function that makes its signal on first use. Call `signalOf` before the turn ends: an upgrade can carry only a signal. */
+export let deferSignal: (request: Request, make: () => AbortSignal) => void;
 
 export class Request extends Body {
   readonly url: string;
   readonly method: string;
-  #signal: AbortSignal | null;
+  #signal: AbortSignal | null | (() => AbortSignal);
   readonly redirect: "follow" | "manual" | "error";
   readonly credentials = "same-origin";
   readonly cache = "default";
@@ -63,14 +65,14 @@ export class Request extends Body {
     super(body, options.headers ?? from?.headers);
     this.url = from?.url ?? hrefOf(input);
     this.method = method;
-    this.#signal = options.signal ?? (from === undefined ? null : from.#signal);
+    this.#signal = options.signal ?? (from === undefined ? null : signalOf(from));
     this.redirect = options.redirect ?? from?.redirect ?? "follow";
   }
 
   /** Creates a signal only for a program that reads it. Such a program has the class (see web-globals.ts of the node). */
   get signal(): AbortSignal | null {
     if (typeof AbortController === "function") this.#signal ??= new AbortController().signal;
-    return this.#signal;
+    return signalOf(this);
   }
 
   clone(): Request {
@@ -78,7 +80,11 @@ export class Request extends Body {
   }
 
   static {
-    signalOf = (request) => request.#signal;
+    signalOf = (request) => {
+      const signal = request.#signal;
+      return typeof signal === "function" ? (request.#signal = signal()) : signal;
+    };
+    deferSignal = (request, make) => void (request.#signal = make);
   }
 }
 
@@ -119,9 +125,9 @@ export class Response extends Body {
 
   static json(data: unknown, options: ResponseOptions = {}): Response {
     const response = new Response(JSON.stringify(data), options);
-    const { headers } = response;
-    if (!new Headers(options.headers ?? {}).has("content-type"))
-      headers.set("content-type", "application/json");
+    const given = options.headers ?? undefined;
+    if (given === undefined || !new Headers(given).has("content-type"))
+      valuesOf(response.headers).set("content-type", [JSON_TYPE]);
     return response;
   }
 
@@ -171,11 +177,7 @@ async function call(handler: Handler, input: unknown, options?: RequestOptions):
   // A longer name is no host, and no address either, which would end the whole turn.
   const server = /^https?:\/\/([^/?@]{1,256})(?:[/?]|$)/.exec(url)?.[1];
   if (server === undefined) throw new TypeError(`fetch can't call ${JSON.stringify(request.url)}`);
-  let lines = "";
-  if (valuesOf(request.headers).size > 0) {
-    for (const [name, value] of request.headers) lines += `${name}: ${value}\r\n`;
-  }
-  lines += `${PARTS_HEADER}: yes\r\n`;
+  let lines = `${linesOf(request.headers)}${PARTS_HEADER}: yes\r\n`;
   if (redirect !== "follow") lines += `${REDIRECT_HEADER}: ${redirect}\r\n`;
   const exchange = new Call(handler, server, signal);
   const answer = await exchange.request({ line: `${method} ${url}`, lines, body: request.parts() });

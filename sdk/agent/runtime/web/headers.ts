@@ -15,44 +15,48 @@ export type HeaderValues = Map<string, readonly string[]>;
 
 /** Returns the values that headers keep. `fetch` uses them directly, because iterators and checks of names are slow here. */
 export let valuesOf: (headers: Headers) => HeaderValues;
+/** Replaces the values by a function that makes them on first use. Call `valuesOf` before the turn ends: an upgrade can carry only values. */
+export let deferValues: (headers: Headers, make: () => HeaderValues) => void;
 
 export class Headers {
-  readonly #values: HeaderValues;
+  #values: HeaderValues | (() => HeaderValues);
 
   constructor(init: unknown = NONE) {
     const isCopy = init !== NONE && init instanceof Headers;
-    this.#values = isCopy ? new Map(init.#values) : new Map();
+    this.#values = isCopy ? new Map(valuesOf(init)) : new Map();
     if (init === NONE || isCopy) return;
     if (typeof init !== "object" || init === null) throw new TypeError("Headers need an object");
     const isIterable = Symbol.iterator in init;
-    const pairs = isIterable ? (init as Iterable<[string, string]>) : Object.entries(init);
-    for (const [name, value] of pairs) this.append(name, value as string);
+    if (isIterable)
+      for (const [name, value] of init as Iterable<[string, string]>) this.append(name, value);
+    else for (const pair of Object.entries(init)) this.append(pair[0], pair[1] as string);
   }
 
   append(name: string, value: string): void {
     const key = keyOf(name);
     const text = textOf(value);
-    this.#values.set(key, this.#values.get(key)?.concat(text) ?? [text]);
+    const values = valuesOf(this);
+    values.set(key, values.get(key)?.concat(text) ?? [text]);
   }
 
   delete(name: string): void {
-    this.#values.delete(keyOf(name));
+    valuesOf(this).delete(keyOf(name));
   }
 
   get(name: string): string | null {
-    return this.#values.get(keyOf(name))?.join(", ") ?? null;
+    return valuesOf(this).get(keyOf(name))?.join(", ") ?? null;
   }
 
   getSetCookie(): string[] {
-    return [...(this.#values.get(COOKIE) ?? [])];
+    return [...(valuesOf(this).get(COOKIE) ?? [])];
   }
 
   has(name: string): boolean {
-    return this.#values.has(keyOf(name));
+    return valuesOf(this).has(keyOf(name));
   }
 
   set(name: string, value: string): void {
-    this.#values.set(keyOf(name), [textOf(value)]);
+    valuesOf(this).set(keyOf(name), [textOf(value)]);
   }
 
   forEach(visit: (value: string, name: string, headers: Headers) => void): void {
@@ -60,8 +64,9 @@ export class Headers {
   }
 
   *entries(): Generator<[string, string]> {
-    for (const name of [...this.#values.keys()].sort()) {
-      const values = this.#values.get(name) ?? [];
+    const all = valuesOf(this);
+    for (const name of [...all.keys()].sort()) {
+      const values = all.get(name) ?? [];
       if (name === COOKIE) for (const value of values) yield [name, value];
       else yield [name, values.join(", ")];
     }
@@ -84,8 +89,22 @@ export class Headers {
   }
 
   static {
-    valuesOf = (headers) => headers.#values;
+    valuesOf = (headers) => {
+      const values = headers.#values;
+      return typeof values === "function" ? (headers.#values = values()) : values;
+    };
+    deferValues = (headers, make) => void (headers.#values = make);
   }
+}
+
+/** Returns the headers as lines of HTTP/1.1, in the order of their iterator, which would cost several times as much. */
+export function linesOf(headers: Headers): string {
+  const all = valuesOf(headers);
+  let lines = "";
+  if (all.size === 0) return lines;
+  for (const name of [...all.keys()].sort())
+    lines += `${name}: ${all.get(name)!.join(name === COOKIE ? `\r\n${name}: ` : ", ")}\r\n`;
+  return lines;
 }
 
 function keyOf(name: unknown): string {

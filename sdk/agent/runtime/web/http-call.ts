@@ -12,11 +12,12 @@ import {
   REST_HEADER,
 } from "../../../../src/actors/message/http-parts.ts";
 import { AskError, Cancellation } from "../ask-error.ts";
-import { isShielded, onCancel, refusalFor } from "../cancellation.ts";
+import { isShielded, onCancel, refusalFor, rejectFor } from "../cancellation.ts";
 import { draftOf } from "../draft.ts";
 import {
   ask,
   atEnd,
+  chain,
   chainHandler,
   type Handler,
   HandlerEnded,
@@ -40,8 +41,8 @@ export interface Client {
 
 /** Reads a body as it arrives. */
 export interface ChunkReader {
-  /** Resolves with undefined at the end. */
-  read(): Promise<unknown>;
+  /** The value is undefined at the end. */
+  read(): Promise<{ readonly value?: unknown }>;
   cancel(reason?: unknown): void;
 }
 
@@ -55,6 +56,7 @@ interface OutgoingRequest {
 
 const CALL_ENDED =
   "the call has ended with the handler for which it was made, and may have taken effect";
+const NO_BYTES = new Uint8Array();
 const STATUS_AT = "HTTP/1.1 ".length;
 const STATUS_TEXT_AT = "HTTP/1.1 200 ".length;
 /** Bytes of a body that are sent in one message if it is a stream, or if the agent can't send large contents. The rest of limits.messageBytesMax is for the head. */
@@ -72,6 +74,9 @@ export interface HttpMessage {
   readonly body: Bytes;
 }
 
+/** The latest head that had only headers of the node. All parts of a long response but the last have the same one. */
+let partHead: (Omit<HttpMessage, "body"> & { readonly text: string }) | undefined;
+
 /**
  * Parses an HTTP/1.1 message without checking it. The node has written it, each header as `name: value` with a lower-case
  * name.
@@ -79,7 +84,12 @@ export interface HttpMessage {
 function parse(message: Uint8Array): HttpMessage {
   const headEnd = endOfHead(message);
   const head = message.subarray(0, headEnd);
+  const body = message.subarray(headEnd + EMPTY_LINE_BYTES) as Bytes;
   const utf8 = host.decode(head);
+  if (utf8 === partHead?.text) {
+    const { status, statusText, headers, own } = partHead;
+    return { status, statusText, headers, own, body };
+  }
   // Some servers write UTF-8, and others Latin-1.
   const text = utf8.includes("\ufffd")
     ? Array.from(head, (byte) => String.fromCharCode(byte)).join("")
@@ -95,13 +105,10 @@ function parse(message: Uint8Array): HttpMessage {
     if (name.startsWith(OWN_HEADERS)) own[name] = value;
     else headers.set(name, headers.get(name)?.concat(value) ?? [value]);
   }
-  return {
-    status: Number(lines[0]!.slice(STATUS_AT, STATUS_TEXT_AT)),
-    statusText: lines[0]!.slice(STATUS_TEXT_AT),
-    headers,
-    own,
-    body: message.subarray(headEnd + EMPTY_LINE_BYTES) as Bytes,
-  };
+  const status = Number(lines[0]!.slice(STATUS_AT, STATUS_TEXT_AT));
+  const statusText = lines[0]!.slice(STATUS_TEXT_AT);
+  if (headers.size === 0) partHead = { text, status, statusText, headers, own };
+  return { status, statusText, headers, own, body };
 }
 
 /** Headers that describe a body. A repeated response must have those of the first one, whose head the agent has already. */
@@ -301,7 +308,7 @@ export class LongBody {
     return {
       read: async () => {
         const part = await this.#next(`${PARTS_HEADER}: yes\r\n`);
-        return part.length > 0 ? part : undefined;
+        return part.length > 0 ? { value: part } : {};
       },
       cancel: () => this.#end(),
     };
@@ -316,21 +323,29 @@ export class LongBody {
     }
     if (this.#failure !== undefined) throw this.#failure;
     while (this.#part.length === 0 && this.#rest !== undefined) {
-      const { body, own } = await call
-        .send(`GET ${this.#rest} HTTP/1.1\r\n${headers}\r\n`, handler)
-        .catch((error: unknown) => {
-          // After `cancel`, the failure of the last read is no reason to repeat the request.
-          if (this.#rest === undefined) throw error;
-          return call.repeat(error);
-        });
+      const { owner } = chain;
+      let answer: HttpMessage;
+      try {
+        answer = await call.send(`GET ${this.#rest} HTTP/1.1\r\n${headers}\r\n`, handler);
+      } catch (error) {
+        rejectFor(owner, error);
+        answer = await this.#repeat(error);
+      }
+      const { body, own } = answer;
       if (!(REPEAT_HEADER in own)) call.again = undefined;
       this.#part = body.slice();
       this.#rest = own[REST_HEADER];
     }
     const part = this.#part;
-    this.#part = new Uint8Array();
+    this.#part = NO_BYTES;
     if (part.length === 0) this.#close();
     return part;
+  }
+
+  #repeat(error: unknown): Promise<HttpMessage> {
+    // After `cancel`, the failure of the last read is no reason to repeat the request.
+    if (this.#rest === undefined) throw error;
+    return this.#call.repeat(error);
   }
 
   readonly #abort = (): void => {

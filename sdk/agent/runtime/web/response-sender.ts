@@ -13,8 +13,8 @@ import {
   PART_BYTES_HEADER,
 } from "../../../../src/actors/message/large-bodies.ts";
 import { CALL_URL } from "../../../../src/actors/message/http-parts.ts";
-import { onCancel } from "../cancellation.ts";
-import { draftOf } from "../draft.ts";
+import { controllerOf, onCancel } from "../cancellation.ts";
+import { type Draft, draftOf } from "../draft.ts";
 import {
   ask,
   atTurnEnd,
@@ -31,19 +31,28 @@ import { nodeHeader } from "../requests.ts";
 import { Wait } from "../waits.ts";
 import { joined } from "./blob.ts";
 import type { ChunkReader } from "./http-call.ts";
+import { callbacks } from "./streams/keys.ts";
 
 export interface Head {
   readonly contentType: string;
   readonly headers: Readonly<Record<string, string | readonly string[]>>;
+  /** A reply with this head and empty bytes. Only the most common heads have one. */
+  readonly draft?: Draft;
 }
 
 const PART_BYTES_MAX = 64 * 1024;
 /** Estimate of a part's envelope. It counts when many responses send little. */
 const ENVELOPE_BYTES = 512;
-/** Chunks in one turn. A word in a UI message stream of the AI SDK costs several million fuel, of 5 billion by default. */
 const TURN_CHUNKS_MAX = 50;
+/**
+ * Calls of `pull` and `transform` in one turn, after its first chunk. A word of the AI SDK takes two dozen of them, so a backlog of words
+ * would make a long turn, which starts again on another thread (LONG_TURN_FUEL in src/actors/partition/turns/turn-batch.ts).
+ */
+const TURN_CALLBACKS_MAX = 300;
 /** Time for a body whose caller can't get parts. No route waits longer. */
 const WHOLE_MS_MAX = 600_000;
+
+const PART_DRAFT = draftOf(new Uint8Array(), INFORM, { performative: PART });
 
 const spent = { bytes: 0, chunks: 0 };
 
@@ -51,10 +60,44 @@ function resetBudget(): void {
   spent.bytes = spent.chunks = 0;
 }
 
-export class ResponseSender {
+const controllers = new WeakMap<Handler, AbortController>();
+
+/** Returns the controller of `request.signal`, which also aborts if the response ends early. The program must have AbortController. */
+export function requestController(handler: Handler): AbortController {
+  return controllerOf(handler, controllers);
+}
+
+function turnBytesMaxOf({ message }: Handler): number {
+  return Number(nodeHeader(message, PART_BYTES_HEADER) ?? PART_BYTES_DEFAULT);
+}
+
+function withContent({ codes, extensions }: Draft, content: Uint8Array): Draft {
+  return { codes, content, extensions };
+}
+
+/** Returns true if the handler has replied at once, and otherwise a promise that resolves when it has. */
+export function sendResponse(
+  handler: Handler,
+  head: Head,
+  content: Uint8Array | ChunkReader,
+): Promise<void> | true {
+  if (!(content instanceof Uint8Array) || content.length > turnBytesMaxOf(handler) - spent.bytes)
+    return new ResponseSender(handler, head).send(content);
+  atTurnEnd.add(resetBudget);
+  spent.bytes += content.length;
+  try {
+    reply(handler, head.draft ? withContent(head.draft, content) : draftOf(content, INFORM, head));
+    return true;
+  } catch (error) {
+    // The handler fails, also if `ctx.reply` has sent the response.
+    // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- passes on what was thrown
+    return Promise.reject(error);
+  }
+}
+
+class ResponseSender {
   readonly #handler: Handler;
   readonly #head: Head;
-  readonly #controller: AbortController | undefined;
   /** Undefined if the caller can only get a whole reply. */
   readonly #streamMs: string | undefined;
   readonly #turnBytesMax: number;
@@ -65,27 +108,21 @@ export class ResponseSender {
   #leftAsk: number | undefined;
   /** Set when the body is not read any further. `error` fails the handler. */
   #ending: { readonly error?: unknown } | undefined;
+  /** Ends the wait for the body. It is called only during a read, which may never end. */
   #wake: (() => void) | undefined;
+  #isReading = false;
 
-  constructor(handler: Handler, head: Head, controller: AbortController | undefined) {
+  constructor(handler: Handler, head: Head) {
     this.#handler = handler;
     this.#head = head;
-    this.#controller = controller;
     this.#streamMs = nodeHeader(handler.message, "http-stream-ms");
-    this.#turnBytesMax = Number(
-      nodeHeader(handler.message, PART_BYTES_HEADER) ?? PART_BYTES_DEFAULT,
-    );
+    this.#turnBytesMax = turnBytesMaxOf(handler);
   }
 
   /** Resolves when the handler has replied. */
   async send(content: Uint8Array | ChunkReader): Promise<void> {
-    const isBytes = content instanceof Uint8Array;
-    if (isBytes && content.length <= this.#turnBytesMax - spent.bytes) {
-      atTurnEnd.add(resetBudget);
-      spent.bytes += content.length;
-      this.#reply(content, this.#head);
-    } else if (nodeHeader(this.#handler.message, "http-method") === "HEAD") {
-      if (!isBytes) content.cancel();
+    if (nodeHeader(this.#handler.message, "http-method") === "HEAD") {
+      if (!(content instanceof Uint8Array)) content.cancel();
       this.#reply("", this.#head);
     } else await this.#stream(content);
   }
@@ -96,13 +133,17 @@ export class ResponseSender {
     if (this.#handler.cancellation === undefined)
       onCancel(this.#handler, (error) => this.#end({ error }));
     try {
-      await (isBytes ? this.#add(content) : this.#read(content));
+      await new Promise<void>((resolve, reject) => {
+        this.#wake = resolve;
+        (isBytes ? this.#addLong(content) : this.#read(content)).then(resolve, reject);
+      });
     } catch (error) {
       this.#end({ error });
     }
     const ending = this.#ending;
     if (ending !== undefined) {
-      this.#controller?.abort(ending.error);
+      if (typeof AbortController === "function")
+        requestController(this.#handler).abort(ending.error);
       if (!isBytes) content.cancel(ending.error);
     }
     this.#end({});
@@ -127,40 +168,45 @@ export class ResponseSender {
 
   async #read(reader: ChunkReader): Promise<void> {
     while (this.#ending === undefined) {
-      if (spent.chunks >= TURN_CHUNKS_MAX) {
+      const { chunks } = spent;
+      if (chunks >= TURN_CHUNKS_MAX || (chunks > 0 && callbacks.count >= TURN_CALLBACKS_MAX)) {
         await this.#pause();
         continue;
       }
       atTurnEnd.add(this.#endTurn);
       // The source of a stream may call `fetch`, which works for this handler.
       chain.owner = this.#handler;
-      const chunk = await new Promise<unknown>((resolve, reject) => {
-        this.#wake = () => resolve(undefined);
-        reader.read().then(resolve, reject);
-      });
-      if (chunk === undefined) return;
+      this.#isReading = true;
+      const { value } = await reader.read();
+      this.#isReading = false;
+      // oxlint-disable-next-line typescript/no-unnecessary-condition -- the body may have ended during the read
+      if (value === undefined || this.#ending !== undefined) return;
       atTurnEnd.add(resetBudget);
-      spent.chunks++;
-      await this.#add(typeof chunk === "string" ? host.encode(chunk) : chunk);
+      if (spent.chunks++ === 0) callbacks.count = 0;
+      const chunk = typeof value === "string" ? host.encode(value) : value;
+      if (!(chunk instanceof Uint8Array))
+        throw new TypeError("the body of a Response has a chunk that is no Uint8Array");
+      if (chunk.length <= this.#turnBytesMax - spent.bytes) this.#add(chunk);
+      else await this.#addLong(chunk);
     }
   }
 
-  async #add(chunk: unknown): Promise<void> {
-    if (!(chunk instanceof Uint8Array))
-      throw new TypeError("the body of a Response has a chunk that is no Uint8Array");
-    if (this.#streamMs === undefined) return void this.#chunks.push(chunk);
+  /** Adds a chunk in pieces that fit into their turns. */
+  async #addLong(chunk: Uint8Array): Promise<void> {
     for (let rest = chunk; rest.length > 0 && this.#ending === undefined;) {
-      const free = this.#turnBytesMax - spent.bytes;
-      if (free <= 0) {
-        await this.#pause();
-        continue;
+      const free = this.#streamMs === undefined ? Infinity : this.#turnBytesMax - spent.bytes;
+      if (free <= 0) await this.#pause();
+      else {
+        this.#add(rest.subarray(0, free));
+        atTurnEnd.add(resetBudget).add(this.#endTurn);
+        rest = rest.subarray(free);
       }
-      const piece = rest.subarray(0, free);
-      spent.bytes += piece.length + (this.#chunks.length === 0 ? ENVELOPE_BYTES : 0);
-      this.#chunks.push(piece);
-      atTurnEnd.add(resetBudget).add(this.#endTurn);
-      rest = rest.subarray(free);
     }
+  }
+
+  #add(chunk: Uint8Array): void {
+    const isFirst = this.#chunks.push(chunk) === 1;
+    if (this.#streamMs !== undefined) spent.bytes += chunk.length + (isFirst ? ENVELOPE_BYTES : 0);
   }
 
   #pause(): Promise<void> {
@@ -171,13 +217,7 @@ export class ResponseSender {
   readonly #endTurn = (): void => {
     const handler = this.#handler;
     if (this.#ending !== undefined || handler.outcome.kind !== "pending") return;
-    const limitMs = Number(this.#streamMs ?? WHOLE_MS_MAX);
-    this.#deadline ??= new Wait(handler, limitMs, false, (error) => {
-      if (this.#ending !== undefined) return;
-      if (error !== undefined) this.#end({ error });
-      else if (this.#streamMs !== undefined) this.#end({});
-      else this.#end({ error: new Error(`the body of the Response took more than ${limitMs} ms`) });
-    });
+    this.#deadline ??= this.#startDeadline();
     try {
       if (this.#streamMs !== undefined) this.#flush();
     } catch (error) {
@@ -186,10 +226,20 @@ export class ResponseSender {
     }
   };
 
+  #startDeadline(): Wait {
+    const limitMs = Number(this.#streamMs ?? WHOLE_MS_MAX);
+    return new Wait(this.#handler, limitMs, false, (error) => {
+      if (this.#ending !== undefined) return;
+      if (error !== undefined) this.#end({ error });
+      else if (this.#streamMs !== undefined) this.#end({});
+      else this.#end({ error: new Error(`the body of the Response took more than ${limitMs} ms`) });
+    });
+  }
+
   #end(ending: { readonly error?: unknown }): void {
     this.#ending ??= ending;
     this.#deadline?.end();
-    this.#wake?.();
+    if (this.#isReading) this.#wake!();
   }
 
   /** If the route says so, adds the path of an event by which the node ends the body. */
@@ -209,10 +259,14 @@ export class ResponseSender {
 
   #flush(): void {
     const bytes = this.#chunks.length === 1 ? this.#chunks[0]! : joined(this.#chunks);
+    const { length } = bytes;
     this.#chunks = [];
-    for (let at = 0; at < bytes.length || !this.#hasHead; at += PART_BYTES_MAX) {
-      const options = { performative: PART, ...(!this.#hasHead && this.#headOfStream()) };
-      write(this.#handler, draftOf(bytes.subarray(at, at + PART_BYTES_MAX), INFORM, options));
+    for (let at = 0; at < length || !this.#hasHead; at += PART_BYTES_MAX) {
+      const part = length > PART_BYTES_MAX ? bytes.subarray(at, at + PART_BYTES_MAX) : bytes;
+      const draft = this.#hasHead
+        ? withContent(PART_DRAFT, part)
+        : draftOf(part, INFORM, { performative: PART, ...this.#headOfStream() });
+      write(this.#handler, draft);
       this.#hasHead = true;
     }
   }

@@ -1,17 +1,19 @@
 /** Makes a program the host of a web application: a route's message becomes a Request, and a Response becomes the reply. */
 import type { Context } from "caxton";
+import { INFORM } from "../../../../src/actors/message/envelope-codes.ts";
 import { CANCELLED_CODE } from "../ask-error.ts";
-import { onCancel } from "../cancellation.ts";
-import { type Handler, HandlerEnded, leaveDeadLetter } from "../handlers.ts";
+import { draftOf } from "../draft.ts";
+import { atTurnEnd, type Handler, HandlerEnded, leaveDeadLetter } from "../handlers.ts";
 import { host } from "../host.ts";
 import { wrapsCode } from "../interrupted.ts";
 import { log } from "../log.ts";
+import type { IncomingMessage } from "../message.ts";
 import { type App, web } from "../requests.ts";
-import { OwnBytes, takeContent } from "./body.ts";
-import { Request, Response } from "./fetch.ts";
-import { valuesOf } from "./headers.ts";
+import { JSON_TYPE, OwnBytes, takeContent, TEXT_TYPE } from "./body.ts";
+import { deferSignal, Request, Response, signalOf } from "./fetch.ts";
+import { deferValues, type Headers, type HeaderValues, valuesOf } from "./headers.ts";
 import type { Bytes } from "./http-call.ts";
-import { type Head, nextTurn, ResponseSender } from "./response-sender.ts";
+import { type Head, nextTurn, requestController, sendResponse } from "./response-sender.ts";
 
 /** Prefix of the headers by which the node and the kit talk to each other. */
 const OWN = "http-";
@@ -23,61 +25,90 @@ const CONNECTION_HEADERS: ReadonlySet<string> = new Set([
 /** Origin of requests that a node of an earlier release has received. */
 const UNKNOWN_ORIGIN = "http://localhost";
 
-/** Controllers of the signals of requests. */
-const controllers = new WeakMap<Handler, AbortController>();
 /** The stream that a handler has resumed. Frameworks copy responses, so only a header can mark one. */
 const resumed = new WeakMap<Handler, string>();
+
+/** The request of the running turn, whose headers and signal are made only if the program uses or keeps them. */
+let deferred:
+  | { readonly request: WeakRef<Request>; readonly headers: WeakRef<Headers> }
+  | undefined;
+
+function completeRequest(): void {
+  const request = deferred!.request.deref();
+  const headers = deferred!.headers.deref();
+  deferred = undefined;
+  if (request !== undefined) signalOf(request);
+  if (headers !== undefined) valuesOf(headers);
+}
 
 function requestOf(handler: Handler): Request {
   const message = handler.message!;
   const content = message.content;
-  const origin = message.header("http-origin") ?? UNKNOWN_ORIGIN;
-  const method = message.header("http-method")!;
-  const hasBody = content.length > 0 && method !== "GET" && method !== "HEAD";
+  const origin = message.httpHeader("http-origin") ?? UNKNOWN_ORIGIN;
+  const method = message.httpHeader("http-method")!;
+  const length = method === "GET" || method === "HEAD" ? 0 : content.length;
+  const query = message.httpHeader("http-query");
+  const url = `${origin}${message.httpHeader("http-path") ?? "/"}${query ? `?${query}` : ""}`;
+  const body = length > 0 ? new OwnBytes(content as Bytes) : null;
+  const request = new Request(url, { method, body });
+  deferValues(request.headers, () => headersOf(message, origin, length));
   // Only programs that name a signal have the class.
-  const controller = typeof AbortController === "function" ? new AbortController() : undefined;
-  if (controller !== undefined) {
-    controllers.set(handler, controller);
-    onCancel(handler, (error) => controller.abort(error));
-  }
-  const query = message.header("http-query");
-  const url = `${origin}${message.header("http-path") ?? "/"}${query ? `?${query}` : ""}`;
-  const request = new Request(url, {
-    method,
-    body: hasBody ? new OwnBytes(content as Bytes) : null,
-    signal: controller?.signal ?? null,
-  });
-  const values = valuesOf(request.headers);
+  if (typeof AbortController === "function")
+    deferSignal(request, () => requestController(handler).signal);
+  deferred = { request: new WeakRef(request), headers: new WeakRef(request.headers) };
+  atTurnEnd.add(completeRequest);
+  return request;
+}
+
+function headersOf(message: IncomingMessage, origin: string, bodyBytes: number): HeaderValues {
+  const values: HeaderValues = new Map();
   message.eachHeader((value, name) => {
     if (!name.startsWith(OWN)) values.set(name.toLowerCase(), [value]);
   });
   values.set("host", [origin.slice(origin.indexOf("//") + 2)]);
-  if (hasBody) values.set("content-length", [String(content.length)]);
-  return request;
+  if (bodyBytes > 0) values.set("content-length", [String(bodyBytes)]);
+  return values;
 }
 
 /** Returns the third argument of `fetch`. Work continues after its handler anyway, and no other server could take a request. */
-function executionOf(handler: Handler, ctx: Context): object {
-  const report = (error: unknown): void => {
-    const { outcome, cancellation, message } = handler;
-    if (cancellation !== undefined && wrapsCode(error, CANCELLED_CODE)) return;
-    const text = `the work that the request ${message!.id} has passed to waitUntil has failed`;
-    // The failure of the whole request is reported already.
-    if (outcome.kind !== "ended" || !outcome.hasFailed) leaveDeadLetter(text, error);
-    else if (!(error instanceof HandlerEnded)) log.error(`${text}:`, error);
-  };
+function executionOf(handler: Handler): object {
   const waitUntil = (work: unknown): void => {
-    if (isDurable(ctx)) Promise.resolve(work).catch(report);
+    if (isDurable(handler))
+      Promise.resolve(work).catch((error: unknown) => reportWork(handler, error));
   };
-  return { waitUntil, passThroughOnException(): void {} };
+  return { waitUntil, passThroughOnException };
 }
 
+function passThroughOnException(): void {}
+
+function reportWork({ outcome, cancellation, message }: Handler, error: unknown): void {
+  if (cancellation !== undefined && wrapsCode(error, CANCELLED_CODE)) return;
+  const text = `the work that the request ${message!.id} has passed to waitUntil has failed`;
+  // The failure of the whole request is reported already.
+  if (outcome.kind !== "ended" || !outcome.hasFailed) leaveDeadLetter(text, error);
+  else if (!(error instanceof HandlerEnded)) log.error(`${text}:`, error);
+}
+
+/** The heads of `new Response(text)` and `Response.json(value)`, by their content type. They are encoded only once. */
+const PLAIN_HEADS: ReadonlyMap<unknown, Head> = new Map(
+  [TEXT_TYPE, JSON_TYPE].map((contentType) => {
+    const head = { contentType, headers: { "http-status": "200" } };
+    return [contentType, { ...head, draft: draftOf(new Uint8Array(), INFORM, head) }];
+  }),
+);
+
 function headOf(response: Response, handler: Handler): Head {
+  const all = valuesOf(response.headers);
+  const types = response.status === 200 && all.size === 1 ? all.get("content-type") : undefined;
+  return (types?.length === 1 && PLAIN_HEADS.get(types[0])) || newHead(response, handler);
+}
+
+function newHead(response: Response, handler: Handler): Head {
   const headers: Record<string, string | readonly string[]> = {
     "http-status": String(response.status),
   };
   let contentType = "application/octet-stream";
-  const isHead = handler.message?.header("http-method") === "HEAD";
+  const isHead = handler.message?.httpHeader("http-method") === "HEAD";
   valuesOf(response.headers).forEach((values, name) => {
     const value = values.length === 1 ? values[0]! : values.join(", ");
     if (name === "content-type") contentType = value;
@@ -94,8 +125,8 @@ function headOf(response: Response, handler: Handler): Head {
 
 /** Applications see their paths without the base, so their redirects lack it. */
 function withBase(location: string, { message }: Handler): string {
-  const base = message?.header("http-base") ?? "";
-  const origin = message?.header("http-origin") ?? UNKNOWN_ORIGIN;
+  const base = message?.httpHeader("http-base") ?? "";
+  const origin = message?.httpHeader("http-origin") ?? UNKNOWN_ORIGIN;
   const start = location.startsWith(`${origin}/`) ? origin : "";
   const path = location.slice(start.length);
   const isOwn = path.startsWith("/") && (start !== "" || !path.startsWith("//"));
@@ -103,7 +134,7 @@ function withBase(location: string, { message }: Handler): string {
   return isOwn && !hasBase ? start + base + path : location;
 }
 
-function checked(value: unknown, handler: Handler, ctx: Context): unknown {
+function checked(value: unknown, handler: Handler): unknown {
   const hasAnswered = handler.replied || handler.sending !== undefined;
   const status = value instanceof Response ? value.status : 0;
   // Frameworks such as Hono turn each error into such a status, also the cancellation and the failure of a compensation.
@@ -111,7 +142,7 @@ function checked(value: unknown, handler: Handler, ctx: Context): unknown {
     throw handler.cancellation.caughtByFramework;
   // After an early error status, only a status from 500 is a new failure: frameworks send it for an exception.
   const isUnreported = hasAnswered && status >= ((handler.earlyStatus ?? 0) < 400 ? 400 : 500);
-  if (isUnreported && isDurable(ctx)) return failAfterAnswer(value as Response, handler);
+  if (isUnreported && isDurable(handler)) return failAfterAnswer(value as Response, handler);
   if (value instanceof Response || hasAnswered) return value;
   throw new TypeError(`fetch must return a Response, not ${value === null ? value : typeof value}`);
 }
@@ -131,21 +162,21 @@ async function failAfterAnswer(response: Response, handler: Handler): Promise<vo
 }
 
 /** Only durable agents are offered a stream. In an ephemeral one, a failed turn would reset the variables. */
-function isDurable({ streamId }: Context): boolean {
-  return streamId !== undefined;
+function isDurable({ message }: Handler): boolean {
+  return message!.httpHeader("http-stream-ms") !== undefined && message!.replyWith !== undefined;
 }
 
 web.serving = {
   fetch(app: App, handler: Handler, ctx: Context): unknown {
-    const value = app.fetch(requestOf(handler), ctx, executionOf(handler, ctx));
-    if (value instanceof Response) return checked(value, handler, ctx);
-    return Promise.resolve(value).then((result) => checked(result, handler, ctx));
+    const value = app.fetch(requestOf(handler), ctx, executionOf(handler));
+    if (value instanceof Response) return checked(value, handler);
+    handler.check = checked;
+    return Promise.resolve(value);
   },
 
-  respond(handler: Handler, value: unknown): Promise<void> | undefined {
-    if (!(value instanceof Response)) return undefined;
-    const sender = new ResponseSender(handler, headOf(value, handler), controllers.get(handler));
-    return sender.send(takeContent(value));
+  respond(handler: Handler, value: unknown): Promise<void> | boolean {
+    if (!(value instanceof Response)) return false;
+    return sendResponse(handler, headOf(value, handler), takeContent(value));
   },
 
   resume(handler: Handler, streamId: string): globalThis.Response {

@@ -93,7 +93,9 @@ export class URLSearchParams {
 
 export function pairsOf(init: unknown): Pair[] {
   if (typeof init !== "object" || init === null) {
-    const query = String(init).replace(/^\?/, "");
+    const text = String(init);
+    if (text === "") return [];
+    const query = text.startsWith("?") ? text.slice(1) : text;
     const parts = query.split("&").filter((part) => part !== "");
     return parts.map((part) => {
       const at = part.indexOf("=");

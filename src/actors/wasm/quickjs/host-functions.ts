@@ -33,7 +33,9 @@ export function hostCall(turn: TurnContext, running: () => QuickJsGuest) {
   const table = HOST_FUNCTION_NAMES.map((name) => functions[name]);
   return (name: number, _bytes: number, _self: number, count: number, at: number): number => {
     const guest = running();
-    const args = Array.from({ length: count }, (_, i) => guest.readU32(at + 4 * i));
+    // `Array.from` would take longer than most of the functions.
+    const args: number[] = [];
+    for (let i = 0; i < count; i++) args.push(guest.readU32(at + 4 * i));
     const call = table[indexOf(guest.bytes()[name]!)]!;
     return call(guest, args) ?? guest.calls.qjs_get_undefined();
   };

@@ -87,6 +87,10 @@ export class ByteReadable extends Readable {
     super.wait(waiter);
   }
 
+  override renew(): boolean {
+    return false;
+  }
+
   /** Throws if the buffer can't be taken over. `min` counts elements. */
   readInto(view: View, min: number, waiter: Waiter<ReadResult>): void {
     this.isDisturbed = true;

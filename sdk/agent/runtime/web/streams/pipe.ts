@@ -124,11 +124,12 @@ export class Pipe extends Task implements Lock, Waiter<ReadResult> {
     } finally {
       nesting--;
     }
-    if (isIdle && wasOutlet && this.ending === undefined && source.chunks.length === 0) {
-      source.outlet = this;
-      return;
+    this.hasChunk = false;
+    if (isIdle && this.ending === undefined && source.chunks.length === 0) {
+      if (wasOutlet) source.outlet = this;
+      if (wasOutlet || source.renew(this)) return;
     }
-    this.isReading = this.hasChunk = false;
+    this.isReading = false;
     // Otherwise the end of the write in flight continues the pipe.
     if (target.inFlight === undefined || target.total < target.highWaterMark) this.changed(false);
   }

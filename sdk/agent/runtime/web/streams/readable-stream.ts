@@ -47,8 +47,9 @@ class ReadableStreamDefaultController {
   }
 
   enqueue(chunk?: unknown): void {
-    this[STATE].requireOpen();
-    this[STATE].enqueue(chunk);
+    const readable = this[STATE];
+    readable.requireOpen();
+    readable.enqueue(chunk);
   }
 
   error(error?: unknown): void {

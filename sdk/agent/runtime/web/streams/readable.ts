@@ -6,6 +6,7 @@
  * 3. A stream that has ended references nothing of its source.
  */
 import { checkSize, type Size } from "./interfaces.ts";
+import { callbacks } from "./keys.ts";
 import { Queue } from "./queue.ts";
 import {
   attempt,
@@ -47,7 +48,8 @@ export class ProgramSource implements Source {
 
   pull(readable: Readable): void {
     if (this.onPull === undefined) return;
-    readable.isBusy = true;
+    readable.isBusy = readable.mayRenew = true;
+    callbacks.count++;
     let result: unknown;
     try {
       result = invoke(this.onPull, this.self, this.controller);
@@ -72,6 +74,8 @@ export class Readable implements Waiter {
   /** True until `start` or the last `pull` has finished. */
   isBusy = true;
   pullsAgain = true;
+  /** True until the first chunk of a running `pull`, or of a job of a tee. */
+  mayRenew = false;
   /** Sum of the sizes of the queued chunks. */
   total = 0;
   /** A pipe that waits for a chunk. It stands for a read that need not be renewed for each chunk. */
@@ -147,6 +151,17 @@ export class Readable implements Waiter {
     this.pull();
   }
 
+  /**
+   * Begins a pipe's next read without a job, and returns true. Each `pull` allows this only once: a source may enqueue until it gets
+   * backpressure, and would then never return.
+   */
+  renew(pipe: Waiter<ReadResult>): boolean {
+    if (!this.mayRenew) return false;
+    this.mayRenew = false;
+    this.wait(pipe);
+    return true;
+  }
+
   /** Called when a read has taken from the queue. */
   refill(): void {
     if (this.isClosing && this.chunks.length === 0) this.finish();
@@ -191,7 +206,7 @@ export class Readable implements Waiter {
 
   /** Called when `start` or `pull` has finished. */
   resolve(): void {
-    this.isBusy = false;
+    this.isBusy = this.mayRenew = false;
     if (!this.pullsAgain) return;
     this.pullsAgain = false;
     this.pull();

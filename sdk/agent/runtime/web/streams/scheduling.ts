@@ -1,13 +1,16 @@
 /**
- * Lets streams wait with few promises and jobs, each of which costs as much as a dozen calls in the interpreter.
+ * Lets streams wait with few promises and jobs, each of which costs as much as a dozen calls in the interpreter. `await` creates no
+ * promise, so it is cheaper than `then`.
  *
  * Owns the tasks that are due. There are none between turns.
  * 1. Code that waits continues for the handler that has begun the wait (see owners.ts).
  * 2. If the program has replaced `then`, as AsyncLocalStorage does, each wait goes through its method instead.
  * 3. An idle stream references no pending promise unless the program has asked for one, so an upgrade can carry it.
  */
-import { nativeThen, rejectFor, runFor, type Then } from "../../cancellation.ts";
-import { chain } from "../../handlers.ts";
+import { BODY_BYTES_CONFIG } from "../../../../../src/actors/message/http-parts.ts";
+import { isNative, nativeThen, rejectFor, runFor, type Then } from "../../cancellation.ts";
+import { chain, isInTurn } from "../../handlers.ts";
+import { host } from "../../host.ts";
 import { Queue } from "./queue.ts";
 
 type Owner = typeof chain.owner;
@@ -27,6 +30,7 @@ export interface Lock {
 
 /** Tasks that one job runs. An endless pipe must leave room for the job that stops it. */
 const JOB_TASKS_MAX = 64;
+const FULFILLED = 1;
 
 const PROMISES = Promise.prototype as { readonly then: unknown };
 const call = Reflect.get(Function.prototype, "call") as Callback;
@@ -61,15 +65,34 @@ export function attempt(
   }
 }
 
+/** Nodes before cluster version 3 lack `promiseState`. None of them runs a revision that has large contents. */
+let hasPromiseState: boolean | undefined;
+
+/** Whether the value is a promise of the engine that is known to be fulfilled. */
+export function isFulfilled(value: unknown): boolean {
+  if (hasPromiseState === undefined && isInTurn())
+    hasPromiseState = host.config(BODY_BYTES_CONFIG) !== undefined;
+  return hasPromiseState === true && isNative(value) && host.promiseState(value) === FULFILLED;
+}
+
 /** Runs code in a job of its own. */
 export function later(code: () => void): void {
-  void RESOLVED.then(code);
+  void (PROMISES.then === runtimeThen ? runLater(code, chain.owner) : RESOLVED.then(code));
+}
+
+async function runLater(code: () => void, owner: Owner): Promise<void> {
+  await RESOLVED;
+  runFor(owner);
+  code();
 }
 
 /** Waits for the calls of one source, sink or transformer, one at a time. They share its callbacks, because closures are expensive. */
 export class Watcher {
   readonly waiter: Waiter;
   owner: Owner;
+  /** True while `wait` notifies the waiter. It goes on with `next` if the waiter has begun another call meanwhile. */
+  isNotifying = false;
+  next: unknown;
 
   constructor(waiter: Waiter) {
     this.waiter = waiter;
@@ -78,8 +101,29 @@ export class Watcher {
   /** Notifies the waiter in a later job, when `result` has settled. It may be a promise or any other value. */
   watch(result: unknown): void {
     this.owner = chain.owner;
-    const then = PROMISES.then === runtimeThen ? nativeThen : (PROMISES.then as Then);
-    then.call(result === undefined ? RESOLVED : resolved(result), this.done, this.failed);
+    const awaited = result ?? RESOLVED;
+    if (PROMISES.then !== runtimeThen)
+      (PROMISES.then as Then).call(resolved(awaited), this.done, this.failed);
+    else if (this.isNotifying) this.next = awaited;
+    else void this.wait(awaited);
+  }
+
+  async wait(first: unknown): Promise<void> {
+    for (let result = first; result !== undefined; result = this.next) {
+      this.next = undefined;
+      try {
+        await (result as Promise<unknown>);
+      } catch (error) {
+        this.failed(error);
+        return;
+      }
+      this.isNotifying = true;
+      try {
+        this.done();
+      } finally {
+        this.isNotifying = false;
+      }
+    }
   }
 
   readonly done = (): void => {
@@ -129,11 +173,12 @@ export abstract class Task {
     tasks.push(this);
     if (hasJob) return;
     hasJob = true;
-    nativeThen.call(RESOLVED, runTasks);
+    void runTasks();
   }
 }
 
-function runTasks(): void {
+async function runTasks(): Promise<void> {
+  await RESOLVED;
   try {
     for (let left = JOB_TASKS_MAX; left > 0 && tasks.length > 0; left--) {
       const task = tasks.shift();
@@ -142,7 +187,7 @@ function runTasks(): void {
     }
   } finally {
     hasJob = tasks.length > 0;
-    if (hasJob) nativeThen.call(RESOLVED, runTasks);
+    if (hasJob) void runTasks();
   }
 }
 

@@ -23,6 +23,13 @@ class Branch implements Source {
   }
 }
 
+function give(branch: Readable, chunk: unknown): void {
+  if (!branch.isOpen) return;
+  branch.mayRenew = true;
+  branch.enqueue(chunk);
+  branch.mayRenew = false;
+}
+
 export class Tee implements Lock, Waiter<ReadResult> {
   readonly readable: Readable;
   readonly sources = [new Branch(this), new Branch(this)] as const;
@@ -83,9 +90,8 @@ export class Tee implements Lock, Waiter<ReadResult> {
   }
 
   distribute(chunk: unknown): void {
-    const branches = this.branches;
-    if (branches[0].isOpen) branches[0].enqueue(chunk);
-    if (branches[1].isOpen) branches[1].enqueue(chunk);
+    give(this.branches[0], chunk);
+    give(this.branches[1], chunk);
   }
 
   close(_view: unknown): void {

@@ -9,13 +9,14 @@ import {
   type Strategy,
   strategyOf,
 } from "./interfaces.ts";
-import { STATE, WRITABLE } from "./keys.ts";
+import { callbacks, STATE, WRITABLE } from "./keys.ts";
 import { type ReadableStream, streamOver } from "./readable-stream.ts";
 import { Readable, type Source } from "./readable.ts";
 import {
   attempt,
   type Callback,
   invoke,
+  isFulfilled,
   rejected,
   resolved,
   Task,
@@ -90,11 +91,13 @@ class Transform extends Task implements Sink, Source, Waiter {
         this.enqueue(chunk);
         return undefined;
       }
+      callbacks.count++;
       result = invoke(transformer.transform, transformer.self, chunk, this.controller);
     } catch (error) {
       result = rejected(error);
     }
-    if (result === undefined) return undefined;
+    // Most async transformers wait for nothing.
+    if (result === undefined || isFulfilled(result)) return undefined;
     (this.watcher ??= new Watcher(this)).watch(result);
     return DEFERRED;
   }
