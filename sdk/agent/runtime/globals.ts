@@ -2,6 +2,7 @@
  * Defines the globals that every program has. They only use functions of the host, so a replay gets the same values.
  * The files in web/ define the other globals.
  */
+import "./closure-shapes.ts";
 import { clearTimer, setTimer } from "./handlers.ts";
 import { host } from "./host.ts";
 import { define } from "./web/define.ts";

@@ -86,13 +86,33 @@ async function runLater(code: () => void, owner: Owner): Promise<void> {
   code();
 }
 
+/** The watcher that is notifying its waiter, and the result of the next call if the waiter has begun one meanwhile. */
+let notifying: Watcher | undefined;
+let nextResult: unknown;
+
+/** Goes on with the next call of the same watcher, which saves the promise of another async function. */
+async function watchCalls(watcher: Watcher, first: unknown): Promise<void> {
+  for (let result = first; result !== undefined;) {
+    try {
+      await (result as Promise<unknown>);
+    } catch (error) {
+      watcher.failed(error);
+      return;
+    }
+    notifying = watcher;
+    try {
+      watcher.done();
+    } finally {
+      result = nextResult;
+      notifying = nextResult = undefined;
+    }
+  }
+}
+
 /** Waits for the calls of one source, sink or transformer, one at a time. They share its callbacks, because closures are expensive. */
 export class Watcher {
   readonly waiter: Waiter;
   owner: Owner;
-  /** True while `wait` notifies the waiter. It goes on with `next` if the waiter has begun another call meanwhile. */
-  isNotifying = false;
-  next: unknown;
 
   constructor(waiter: Waiter) {
     this.waiter = waiter;
@@ -104,26 +124,8 @@ export class Watcher {
     const awaited = result ?? RESOLVED;
     if (PROMISES.then !== runtimeThen)
       (PROMISES.then as Then).call(resolved(awaited), this.done, this.failed);
-    else if (this.isNotifying) this.next = awaited;
-    else void this.wait(awaited);
-  }
-
-  async wait(first: unknown): Promise<void> {
-    for (let result = first; result !== undefined; result = this.next) {
-      this.next = undefined;
-      try {
-        await (result as Promise<unknown>);
-      } catch (error) {
-        this.failed(error);
-        return;
-      }
-      this.isNotifying = true;
-      try {
-        this.done();
-      } finally {
-        this.isNotifying = false;
-      }
-    }
+    else if (notifying === this) nextResult = awaited;
+    else void watchCalls(this, awaited);
   }
 
   readonly done = (): void => {
