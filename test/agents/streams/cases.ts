@@ -195,6 +195,38 @@ const CASES: Record<string, Case> = {
     const single = ReadableStream.from(encoded.map((byte) => Uint8Array.of(byte)));
     return [encoded, await Array.fromAsync(single.pipeThrough(new TextDecoderStream()))];
   },
+  async "gives backpressure to a pull that enqueues until it gets some"() {
+    let next = 0;
+    const pull = (source: ReadableStreamDefaultController<number>): void => {
+      while (source.desiredSize! > 0) source.enqueue(next++);
+    };
+    const written: number[] = [];
+    const write = (chunk: number): void => {
+      if (written.push(chunk) === 20) throw new RangeError("enough");
+    };
+    return [
+      await outcome(new ReadableStream({ pull }).pipeTo(new WritableStream({ write }))),
+      written,
+    ];
+  },
+  async "runs a transformer again only when its promise has resolved"(log) {
+    /** Resolves at once, but begins its work in `then`, as the promises of some packages do. */
+    class Lazy extends Promise<void> {
+      override then(done?: never, failed?: never): Promise<never> {
+        return idle()
+          .then(() => log("lazy"))
+          .then(done, failed);
+      }
+    }
+    const results = [
+      () => Promise.resolve(),
+      () => idle().then(() => log("pending")),
+      () => new Lazy((resolve) => resolve()),
+      () => Promise.reject(new RangeError("rejected")),
+    ];
+    const transform = (i: number): Promise<void> => (log(i), results[i]!());
+    return outcome(Array.fromAsync(counting(9).pipeThrough(new TransformStream({ transform }))));
+  },
   async "can be subclassed, and has the standard's tags"() {
     class Doubler extends TransformStream<number, number> {
       constructor() {

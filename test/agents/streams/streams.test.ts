@@ -1,8 +1,14 @@
 /** The streams of an agent behave like those of Node.js, work for the right handlers, and survive upgrades. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import type { LoadedModule } from "../../../src/actors/wasm/loaded-module.ts";
+import {
+  indexOf,
+  HOST_FUNCTION_NAMES,
+} from "../../../src/actors/wasm/quickjs/host-function-names.ts";
+import { quickJsAdapter } from "../../../src/actors/wasm/quickjs/quickjs-adapter.ts";
+import { Solo } from "../solo.ts";
 import { build, Running } from "../variables/versions.ts";
 import { NAMES, run } from "./cases.ts";
 
@@ -118,3 +124,40 @@ test.each(Object.entries(CARRIED))("an upgrade carries %s", (_, [before, after, 
   expect(upgraded.report!.lost).toEqual([]);
   expect(take(upgraded, after, { waits: true })).toEqual(result);
 });
+
+test("a program that carries its variables itself takes an unused writer and reader of the top level", async () => {
+  const opened = await build(`
+    const writer = new WritableStream().getWriter(), reader = new ReadableStream().getReader();
+    export const onMessage = (m) => void (m.text === "use" && (writer.close(), reader.cancel()));`);
+  const lostAfter = (text: string): string[] => {
+    const actor = new Running(opened);
+    actor.ask(text);
+    return actor.upgrade(opened, { kind: "variables" }).report!.lost.map(({ name }) => name);
+  };
+  expect(lostAfter("")).toEqual([]);
+  expect(lostAfter("use")).toEqual(["writer", "reader"]);
+});
+
+test.each([
+  ["", true],
+  ["limits: { sentBytesMax: 0 }", false],
+])(
+  "asks for the state of a promise only if no node of cluster version 2 can run the revision: {%s}",
+  (spec, isAsked) => {
+    const called = new Set<unknown>();
+    const { imports } = quickJsAdapter;
+    const spy = vi.spyOn(quickJsAdapter, "imports").mockImplementation((turn) => {
+      const all = imports(turn);
+      const call = all.env.host_call;
+      all.env.host_call = (...args) => {
+        called.add(HOST_FUNCTION_NAMES[indexOf(turn.memory.bytes[args[0]]!)]);
+        return call(...args);
+      };
+      return all;
+    });
+    onTestFinished(() => spy.mockRestore());
+    const name = "runs a transformer again only when its promise has resolved";
+    new Solo(code, { spec }).deliver({ content: JSON.stringify({ name }) });
+    expect(called.has("promiseState")).toBe(isAsked);
+  },
+);

@@ -1,4 +1,5 @@
 /** Checks the arguments of the public classes, and gives these classes the form that WebIDL defines. */
+import { RUNTIME_CLASSES } from "../../variables/classes.ts";
 import { STATE } from "./keys.ts";
 import type { Callback } from "./scheduling.ts";
 
@@ -82,5 +83,7 @@ export function publish(classes: Readonly<Record<string, { readonly prototype: o
       if (key !== "constructor") Object.defineProperty(prototype, key, { enumerable: true });
     Object.defineProperty(prototype, Symbol.toStringTag, { value, configurable: true });
     Object.defineProperty(Class, "name", { value });
+    // Readers, writers and controllers are no globals, so an export of variables would take their classes for those of a package.
+    RUNTIME_CLASSES[value] = Class;
   }
 }

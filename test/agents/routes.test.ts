@@ -1,0 +1,151 @@
+/** The runtime skips work for the usual request of a route and its response. These are the cases that need that work. */
+import { beforeAll, expect, test } from "vitest";
+import {
+  FLAG_CLIENT,
+  FLAG_REPLY,
+  FLAG_TIMER,
+  FLAG_WANTS_REPLY,
+  NOTICE_CORRELATION,
+} from "../../src/actors/message/envelope-codes.ts";
+import type { Message } from "../../src/actors/message/message.ts";
+import type { LoadedModule } from "../../src/actors/wasm/loaded-module.ts";
+import type { Turn } from "./solo.ts";
+import { build, Running } from "./variables/versions.ts";
+
+const INDEX = `
+  let kept;
+  /** Returns a body of 120 chunks. Each has passed this many transformers. */
+  const counted = (stages) => {
+    let stream = ReadableStream.from(Array.from({ length: 120 }, () => "x"));
+    for (let i = 0; i < stages; i++)
+      stream = stream.pipeThrough(new TransformStream({ transform: (chunk, out) => out.enqueue(chunk) }));
+    return new Response(stream);
+  };
+  const routes = {
+    show: (request) => Response.json([request.url, request.method, [...request.headers]]),
+    keep: (request) => ((kept = { request }), new Response()),
+    keepHeaders: ({ headers }) => ((kept = { headers }), new Response()),
+    kept: async () => Response.json([(kept.request ?? kept).headers.get("accept"), kept.request?.signal.aborted, await kept.request?.text()]),
+    wait: (request) => ((kept = { request }), new Promise(() => {})),
+    copy: (request) => ((kept = { request: new Request(request) }), new Promise(() => {})),
+    text: () => new Response("ab"),
+    json: () => Response.json("ab"),
+    status: () => new Response("ab", { status: 201 }),
+    header: () => new Response("ab", { headers: { etag: "1" } }),
+    type: () => Response.json("ab", { headers: { "content-type": "text/html" } }),
+    types: () => new Response("ab", { headers: [["content-type", "application/json"], ["content-type", "a/b"]] }),
+    cheap: () => counted(0),
+    expensive: () => counted(29),
+    calls: async () => Response.json([(await fetch("http://a.test")).status, (await fetch("http://a.test")).status]),
+  };
+  export default { fetch: (request, ctx) => routes[new URL(request.url).pathname.split("/")[1]](request, ctx) };
+  export const onMessage = () => String(kept.request.signal.aborted);`;
+
+let code: LoadedModule;
+beforeAll(async () => void (code = await build(INDEX)));
+
+function call({ solo }: Running, path: string, more: Record<string, string> = {}): Turn {
+  const own = {
+    "http-method": "POST",
+    "http-origin": "http://a.test",
+    "http-path": path,
+    "http-stream-ms": "9000",
+  };
+  const headers = { accept: "a/b", ...own, ...more };
+  return solo.deliver({
+    flags: FLAG_CLIENT | FLAG_WANTS_REPLY,
+    replyWith: "r",
+    content: "hi",
+    headers,
+  });
+}
+
+const messagesOf = ({ effects }: Turn): Message[] =>
+  effects.flatMap((effect) => ("message" in effect ? [effect.message] : []));
+const textOf = (turn: Turn): string =>
+  messagesOf(turn)
+    .map(({ content }) => Buffer.from(content).toString())
+    .join("");
+
+test.each(["x", "ä"])("tells the node's headers from similar ones of the client: %s", (value) => {
+  const turn = call(new Running(code), "/show", { "keep-path": value, "http-query": `q=${value}` });
+  expect(JSON.parse(textOf(turn))).toEqual([
+    `http://a.test/show?q=${encodeURIComponent(value)}`,
+    "POST",
+    [
+      ["accept", "a/b"],
+      ["content-length", "2"],
+      ["host", "a.test"],
+      ["keep-path", value],
+    ],
+  ]);
+});
+
+test.each([
+  ["/keep", ["a/b", false, "hi"]],
+  ["/keepHeaders", ["a/b", null, null]],
+])("an upgrade carries what %s has stored without reading it", (path, shown) => {
+  const actor = new Running(code);
+  call(actor, path);
+  const upgraded = actor.upgrade(code);
+  expect(upgraded.report!.lost).toEqual([]);
+  expect(JSON.parse(textOf(call(upgraded, "/kept", { accept: "c/d" })))).toEqual(shown);
+});
+
+test.each(["/wait", "/copy"])("a cancellation aborts a signal that %s has not read yet", (path) => {
+  const actor = new Running(code);
+  call(actor, path);
+  actor.solo.deliver({ flags: FLAG_REPLY, correlation: BigInt(NOTICE_CORRELATION) });
+  expect(actor.ask()).toBe("true");
+});
+
+test.each([
+  ["/text", "text/plain;charset=UTF-8", {}],
+  ["/json", "application/json", {}],
+  ["/status", "text/plain;charset=UTF-8", { "http-status": "201" }],
+  ["/header", "text/plain;charset=UTF-8", { etag: "1" }],
+  ["/type", "text/html", {}],
+  ["/types", "application/json, a/b", {}],
+])("replies with the head of %s", (path, contentType, headers) => {
+  const [reply] = messagesOf(call(new Running(code), path));
+  expect([reply!.contentType, { ...reply!.headers }]).toEqual([
+    contentType,
+    { "http-status": "200", ...headers },
+  ]);
+});
+
+test("sends a plain response in parts if it does not fit into the turn", () => {
+  const turn = call(new Running(code), "/text", { "http-part-bytes": "1" });
+  expect([textOf(turn), turn.isOpen]).toEqual(["a", true]);
+});
+
+test.each([
+  ["/cheap", 50, 50],
+  ["/expensive", 5, 20],
+])("sends fewer chunks in a turn if they take many steps: %s", (path, least, most) => {
+  const actor = new Running(code);
+  const counts: number[] = [];
+  for (let turn = call(actor, path); ;) {
+    counts.push(textOf(turn).length);
+    const pause = turn.effects.find((effect) => effect.kind === "timer" && effect.delayMs === 0);
+    if (pause?.kind !== "timer") break;
+    turn = actor.solo.deliver({ flags: FLAG_TIMER, correlation: pause.id });
+  }
+  expect(counts.reduce((a, b) => a + b)).toBe(120);
+  expect(counts[1]).toBeGreaterThanOrEqual(least);
+  expect(counts[1]).toBeLessThanOrEqual(most);
+});
+
+test("tells apart two responses of `fetch` that have no headers", () => {
+  const actor = new Running(code);
+  let turn = call(actor, "/calls");
+  for (const status of ["200 OK", "404 OK"]) {
+    const ask = turn.effects.find((effect) => effect.kind === "ask")!;
+    turn = actor.solo.deliver({
+      flags: FLAG_REPLY,
+      correlation: ask.number,
+      content: `HTTP/1.1 ${status}\r\n\r\n`,
+    });
+  }
+  expect(textOf(turn)).toBe("[200,404]");
+});
