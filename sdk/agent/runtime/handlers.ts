@@ -181,7 +181,10 @@ export function begin(
 async function follow(handler: Handler, promise: Promise<unknown>): Promise<void> {
   let value: unknown;
   try {
-    value = await promise;
+    // `await` would call `then` of a subclass only in a later job, and some begin their work there.
+    value = await (promise.constructor === Promise
+      ? promise
+      : new Promise(promise.then.bind(promise)));
     chain.owner = handler;
     if (handler.check !== undefined) {
       value = handler.check(value, handler);

@@ -45,10 +45,10 @@ const PART_BYTES_MAX = 64 * 1024;
 const ENVELOPE_BYTES = 512;
 const TURN_CHUNKS_MAX = 50;
 /**
- * Calls of `pull` and `transform` in one turn, after its first chunk. A word of the AI SDK takes two dozen of them, so a backlog of words
- * would make a long turn, which starts again on another thread (LONG_TURN_FUEL in src/actors/partition/turns/turn-batch.ts).
+ * Calls of `pull` and `transform` in one turn, after its first chunk. A word of the AI SDK takes about twenty calls and two million fuel. Without
+ * this limit, a backlog of words would make a long turn, which restarts on another thread (LONG_TURN_FUEL in src/actors/partition/turns/turn-batch.ts).
  */
-const TURN_CALLBACKS_MAX = 300;
+const TURN_CALLBACKS_MAX = 120;
 /** Time for a body whose caller can't get parts. No route waits longer. */
 const WHOLE_MS_MAX = 600_000;
 
