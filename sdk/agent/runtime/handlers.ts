@@ -184,7 +184,7 @@ async function follow(handler: Handler, promise: Promise<unknown>): Promise<void
     // `await` would call `then` of a subclass only in a later job, and some begin their work there.
     value = await (promise.constructor === Promise
       ? promise
-      : new Promise(promise.then.bind(promise)));
+      : new Promise((resolve, reject) => void promise.then(resolve, reject)));
     chain.owner = handler;
     if (handler.check !== undefined) {
       value = handler.check(value, handler);
