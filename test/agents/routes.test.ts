@@ -23,6 +23,10 @@ const INDEX = `
   };
   const routes = {
     show: (request) => Response.json([request.url, request.method, [...request.headers]]),
+    transfer: async (request) => {
+      (await request.body.getReader().read()).value.buffer.transfer();
+      return Response.json(request.headers.get("accept"));
+    },
     keep: (request) => ((kept = { request }), new Response()),
     keepHeaders: ({ headers }) => ((kept = { headers }), new Response()),
     kept: async () => Response.json([(kept.request ?? kept).headers.get("accept"), kept.request?.signal.aborted, await kept.request?.text()]),
@@ -81,6 +85,10 @@ test.each(["x", "ä"])("tells the node's headers from similar ones of the client
   ]);
 });
 
+test("keeps the headers if the program transfers the buffer of the body first", () => {
+  expect(textOf(call(new Running(code), "/transfer"))).toBe('"a/b"');
+});
+
 test.each([
   ["/keep", ["a/b", false, "hi"]],
   ["/keepHeaders", ["a/b", null, null]],
@@ -132,6 +140,8 @@ test.each([
     turn = actor.solo.deliver({ flags: FLAG_TIMER, correlation: pause.id });
   }
   expect(counts.reduce((a, b) => a + b)).toBe(120);
+  // The first turn decides whether the body is streamed at all.
+  expect(counts[0]).toBe(50);
   expect(counts[1]).toBeGreaterThanOrEqual(least);
   expect(counts[1]).toBeLessThanOrEqual(most);
 });

@@ -32,7 +32,7 @@ import type { Handler } from "./handlers.ts";
 import { EventPromise } from "./events.ts";
 import { host } from "./host.ts";
 import { log } from "./log.ts";
-import { nodeHeader, web } from "./requests.ts";
+import { nodeHeader, streamIdOf, web } from "./requests.ts";
 import { runTask } from "./tasks.ts";
 import { sleep } from "./waits.ts";
 import { wellFormed } from "./well-formed.ts";
@@ -147,8 +147,7 @@ export class HandlerContext implements Context {
   }
 
   get streamId(): string | undefined {
-    const { message } = this.handler;
-    return nodeHeader(message, "http-stream-ms") === undefined ? undefined : message!.replyWith;
+    return streamIdOf(this.handler.message);
   }
 
   resume(streamId: string): Response {

@@ -191,6 +191,7 @@ async function follow(handler: Handler, promise: Promise<unknown>): Promise<void
       if (value instanceof Promise) value = await value;
     }
   } catch (error) {
+    // Like `rejectFor` of cancellation.ts, which imports this file.
     chain.owner = handler;
     handler.cancellation?.rejected(undefined, error);
     settle(handler, { kind: "failed", error });

@@ -202,7 +202,7 @@ export class IncomingMessage implements Message {
 
   /**
    * Each header is its name, a zero and its value. Calls of the host are slow, so it decodes all headers with a single call if it can.
-   * With `isHttp`, it skips each name that lacks the last two characters of "http-" in their position.
+   * With `isHttp`, it skips names whose fourth and fifth characters are not "p-".
    */
   private readHeaders(isHttp: boolean): Map<string, string> {
     const headers = new Map<string, string>();

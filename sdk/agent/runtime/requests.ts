@@ -12,7 +12,7 @@ export interface App {
 interface Serving {
   /** Passes the handler's message to the application, as a Request. */
   fetch(app: App, handler: Handler, ctx: Context): unknown;
-  /** Sends a Response as the handler's reply. Returns true if that is done, a promise if it goes on, and false for any other value. */
+  /** Sends a Response as the handler's reply. Returns true if that is done, a promise if it is still in flight, and false for any other value. */
   respond(handler: Handler, value: unknown): Promise<void> | boolean;
   resume(handler: Handler, streamId: string): Response;
 }
@@ -35,4 +35,9 @@ export const web: {
 export function nodeHeader(message: IncomingMessage | undefined, name: string): string | undefined {
   if (message === undefined || (message.flags & FLAG_CLIENT) === 0) return undefined;
   return message.httpHeader(name);
+}
+
+/** Returns the id by which readers resume the reply to a request. Undefined if the node offers no stream for it. */
+export function streamIdOf(message: IncomingMessage | undefined): string | undefined {
+  return nodeHeader(message, "http-stream-ms") === undefined ? undefined : message!.replyWith;
 }

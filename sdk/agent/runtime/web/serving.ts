@@ -8,7 +8,7 @@ import { host } from "../host.ts";
 import { wrapsCode } from "../interrupted.ts";
 import { log } from "../log.ts";
 import type { IncomingMessage } from "../message.ts";
-import { type App, web } from "../requests.ts";
+import { type App, streamIdOf, web } from "../requests.ts";
 import { JSON_TYPE, OwnBytes, takeContent, TEXT_TYPE } from "./body.ts";
 import { deferSignal, Request, Response, signalOf } from "./fetch.ts";
 import { deferValues, type Headers, type HeaderValues, valuesOf } from "./headers.ts";
@@ -163,7 +163,7 @@ async function failAfterAnswer(response: Response, handler: Handler): Promise<vo
 
 /** Only durable agents are offered a stream. In an ephemeral one, a failed turn would reset the variables. */
 function isDurable({ message }: Handler): boolean {
-  return message!.httpHeader("http-stream-ms") !== undefined && message!.replyWith !== undefined;
+  return streamIdOf(message) !== undefined;
 }
 
 web.serving = {

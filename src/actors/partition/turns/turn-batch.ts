@@ -33,7 +33,7 @@ const TURN_TOO_LONG = 4;
 const TURN_POSTPONED = 5;
 
 /**
- * Limit of the fuel that a turn may use in a batch, where all other turns wait for it. It lasts 2 to 10 ms. Unlike a time limit, it does not
+ * Limit of the fuel that a turn may use in a batch, where all other turns wait for it. It lasts 10 to 35 ms in TypeScript. Unlike a time limit, it does not
  * depend on how busy the machine is.
  */
 export const LONG_TURN_FUEL = 50_000_000;

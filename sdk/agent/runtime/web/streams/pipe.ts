@@ -4,7 +4,7 @@
  * 1. A chunk is written as soon as it is read, even inside `enqueue`. So the sink works for the handler that has supplied
  *    the chunk, and sees its AsyncLocalStorage values.
  * 2. Other events only schedule `run`, which acts on the state that it finds, for the handler that has started the pipe. The next read needs
- *    no `run` if the source has an outlet, or allows `renew`.
+ *    no `run` if the pipe is the source's outlet, or the source allows `renew`.
  * 3. A chunk that was read is written before the pipe ends, if the target still takes it.
  */
 import { isObject, optionsOf } from "./interfaces.ts";

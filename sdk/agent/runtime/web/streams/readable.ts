@@ -74,7 +74,7 @@ export class Readable implements Waiter {
   /** True until `start` or the last `pull` has finished. */
   isBusy = true;
   pullsAgain = true;
-  /** True until the first chunk of a running `pull`, or of a job of a tee. */
+  /** True until the first chunk of a running `pull`, and while a tee passes a chunk. */
   mayRenew = false;
   /** Sum of the sizes of the queued chunks. */
   total = 0;

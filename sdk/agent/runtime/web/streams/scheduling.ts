@@ -1,6 +1,6 @@
 /**
- * Lets streams wait with few promises and jobs, each of which costs as much as a dozen calls in the interpreter. `await` creates no
- * promise, so it is cheaper than `then`.
+ * Lets streams wait with few promises and jobs, each of which costs as much as a dozen calls in the interpreter. `await` needs no
+ * closures, so it is cheaper than `then`.
  *
  * Owns the tasks that are due. There are none between turns.
  * 1. Code that waits continues for the handler that has begun the wait (see owners.ts).
@@ -90,7 +90,7 @@ async function runLater(code: () => void, owner: Owner): Promise<void> {
 let notifying: Watcher | undefined;
 let nextResult: unknown;
 
-/** Goes on with the next call of the same watcher, which saves the promise of another async function. */
+/** Continues with the next call of the same watcher, which saves the promise of another async function. */
 async function watchCalls(watcher: Watcher, first: unknown): Promise<void> {
   for (let result = first; result !== undefined;) {
     try {
