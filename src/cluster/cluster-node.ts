@@ -9,7 +9,7 @@
  *   router.ts      passes calls to the owners of partitions, where answers.ts takes them
  *   takeovers.ts   asks other nodes before this one opens a partition
  *   operations.ts  serves operators
- *   ticker.ts      times the loop
+ *   node-loop.ts   does the periodic work, at the times that ticker.ts chooses
  *
  * Nothing here is needed for safety: the log of a partition accepts frames from one owner at a time. The cluster only
  * decides how soon the right node works.
@@ -21,7 +21,6 @@ import { SeededRandom } from "../base/random.ts";
 import { pause } from "../base/scheduler.ts";
 import { createAnswer } from "./answers.ts";
 import type { ClusterOptions } from "./cluster-options.ts";
-import { CutLinks } from "./cut-links.ts";
 import { Leadership } from "./leadership.ts";
 import {
   hasNews,
@@ -33,6 +32,7 @@ import {
 import { canElect } from "./membership/next-voters.ts";
 import { OwnReport } from "./membership/own-report.ts";
 import { MessageWatch } from "./message-watch.ts";
+import { NodeLoop } from "./node-loop.ts";
 import { ClusterOperations } from "./operations.ts";
 import { NewestTable } from "./placement/newest-table.ts";
 import { Placer } from "./placement/placer.ts";
@@ -40,31 +40,17 @@ import { readTable, rolesOf, type StampedTable } from "./placement/table-record.
 import { EVERYONE, type Message } from "./raft/messages.ts";
 import { Router } from "./router.ts";
 import { checkSharedSettings } from "./shared-settings.ts";
-import { Outages } from "./status.ts";
 import { RELEASE_MS_MAX, Takeovers } from "./takeovers.ts";
 import { TICK_MS, Ticker } from "./ticker.ts";
 import { isPulse } from "./transport/beats.ts";
 import { NatsTransport } from "./transport/nats-transport.ts";
 import type { NodeMessage } from "./transport/node-messages.ts";
 
-/** Delay of a tick from which on this node counts as having stood still. */
-const STANDSTILL_MS = 100;
-const PROBE_MS = 2000;
-/** Interval in which a quiet node asks the storage for takeovers. Reports show all but those by a node that this one does not hear. */
-const QUIET_TAKEOVERS_MS = 10_000;
 /** Time for which a starting node listens for another node with its id. */
 const LISTEN_MS = 3 * REPORT_MS;
 const STOP_MS_MAX = 10_000;
 /** Number of ticks after which a starting node logs that there is no leader. */
 const LEADERLESS_TICKS = 100;
-const SWEEP_MS = 3_600_000;
-/** Shorter than the time after which a task's failure is forgotten, so that a lasting one warns. */
-const SWEEP_RETRY_MS = 100_000;
-/**
- * Interval in which a standby reads what the owner of a partition has written. It is shorter than the time after which a
- * node counts as dead, so that a standby has usually read everything when it takes over.
- */
-const FOLLOW_MS = 500;
 
 export class ClusterNode implements Cluster {
   readonly calls: Router;
@@ -75,33 +61,28 @@ export class ClusterNode implements Cluster {
   readonly #processId: number;
   readonly #random: SeededRandom;
   readonly #members = new Members();
-  readonly #outages = new Outages();
   readonly #transport: NatsTransport;
   readonly #report: OwnReport;
   readonly #messages: MessageWatch;
   readonly #placement: NewestTable;
   readonly #placer: Placer;
   readonly #takeovers: Takeovers;
-  readonly #cutLinks: CutLinks;
+  readonly #loop: NodeLoop;
   readonly #ticker: Ticker;
   /** Undefined until `start` has created it, although messages can arrive earlier. */
   #leadership: Leadership | undefined;
   /** Set when the node has left the cluster, with the reason. */
   #end: CaxtonError | undefined;
-  #tickedAtMs = 0;
-  #probeAtMs = 0;
-  #takeoversAtMs = 0;
-  #sweepAtMs = 0;
   /** Shows a starting node that it is not alone, before the report that it has asked for arrives. */
   #hasHeardBeat = false;
-  /** Nodes that lived at the last review. */
-  #living: ReadonlySet<string> = new Set();
 
   constructor(options: ClusterOptions, host: PartitionHost) {
     const { config, scheduler, clock, seed, watcher } = options;
     this.#options = options;
     this.#host = host;
-    this.#ticker = new Ticker(options, (nowMs, lateMs) => this.#tick(nowMs, lateMs));
+    this.#ticker = new Ticker(options, (nowMs, lateMs) =>
+      this.#end === undefined ? this.#loop.tick(this.#joined, nowMs, lateMs) : Infinity,
+    );
     const [members, self] = [this.#members, (this.#self = config.node.id)];
     const random = (this.#random = new SeededRandom(seed));
     const processId = (this.#processId = random.nextUint32());
@@ -123,7 +104,6 @@ export class ClusterNode implements Cluster {
     const parts = { host, members, placement, transport };
     this.#report = new OwnReport(options, { ...parts, processId, ticker: this.#ticker });
     this.#takeovers = new Takeovers(options, { ...parts, partitions: host.partitions });
-    this.#cutLinks = new CutLinks(options);
     this.operations = new ClusterOperations(options, {
       ...parts,
       answer,
@@ -140,6 +120,18 @@ export class ClusterNode implements Cluster {
       newRequest: () => random.nextUint32(),
       post: (to, message) => transport.post(to, message),
     });
+    this.#loop = new NodeLoop(options, {
+      ...parts,
+      ticker: this.#ticker,
+      report: this.#report,
+      placer: this.#placer,
+      messages: this.#messages,
+      takeovers: this.#takeovers,
+      operations: this.operations,
+      changed: () => this.changed(),
+      noteNews: () => this.#noteNews(),
+      handOver: (leadership) => this.#handOver(leadership),
+    });
     this.calls = new Router({
       self,
       partitions: config.partitions.count,
@@ -149,7 +141,7 @@ export class ClusterNode implements Cluster {
       clock,
       scheduler,
       random,
-      isAlive: (node) => this.#living.has(node),
+      isAlive: (node) => this.#loop.living.has(node),
       forwarded: () => watcher.callForwarded(),
     });
   }
@@ -188,7 +180,6 @@ export class ClusterNode implements Cluster {
         else this.#transport.post(to, { kind: "election", message });
       },
     });
-    this.#tickedAtMs = clock.monotonicMs();
     this.#ticker.tickNow();
     await this.#untilPlaced();
     await checkSharedSettings(storage, config, isAlone);
@@ -300,7 +291,7 @@ export class ClusterNode implements Cluster {
   readonly evidence: Cluster["evidence"] = (partition) => this.#takeovers.evidence(partition);
 
   unreachable(): number[] {
-    return this.#outages.lasting(this.#options.clock.monotonicMs());
+    return this.#loop.outages.lasting(this.#options.clock.monotonicMs());
   }
 
   changed(): void {
@@ -322,98 +313,6 @@ export class ClusterNode implements Cluster {
       void this.#placement.read();
     } else log.error({ err: error, partition }, "could not open a partition");
     return true;
-  }
-
-  // --- The loop -----------------------------------------------------------------------------------------
-
-  /** Returns when the next tick is due if the cluster is quiet. */
-  #tick(nowMs: number, lateMs: number): number {
-    if (this.#end !== undefined) return Infinity;
-    const [leadership, members] = [this.#joined, this.#members];
-    const passedMs = nowMs - this.#tickedAtMs;
-    this.#tickedAtMs = nowMs;
-    if (lateMs > STANDSTILL_MS) {
-      // The standstill may have begun long before a quiet node's tick was due.
-      const stoodMs = passedMs - TICK_MS;
-      members.stoodStill(stoodMs, nowMs);
-      this.#transport.links.stoodStill(stoodMs, nowMs);
-      this.#ticker.alert();
-    }
-    const hasDetours = this.#transport.hasDetours || this.#cutLinks.isCut;
-    if (!leadership.isSettled || hasDetours || members.isAnyLate(nowMs)) this.#ticker.alert();
-    // Nodes, links and owners stay as they are while the cluster is quiet. The probe reviews them anyway.
-    const reviews = !this.#ticker.isQuiet() || nowMs >= this.#probeAtMs;
-    if (reviews) this.#transport.chooseBridges(nowMs);
-    leadership.tick();
-    if (this.#report.pulse !== undefined || nowMs >= this.#report.dueMs) {
-      if (this.#report.send(leadership)) this.#noteNews();
-      if (reviews) this.#review(leadership, nowMs);
-    }
-    if (nowMs >= this.#probeAtMs) void this.#probe(leadership, nowMs);
-    this.#host.partitions.follow(
-      Math.min(passedMs, REPORT_MS) / FOLLOW_MS,
-      members.likelyToMove(nowMs),
-      (partition) => members.logEnd(partition, nowMs),
-    );
-    if (reviews) this.#noteLiving(nowMs);
-    if (leadership.isLeader && this.#placer.isDue(nowMs)) {
-      void leadership.adjustVoters(this.#members.electorate(nowMs));
-      void this.#placer.place(nowMs, leadership);
-    }
-    // Leaves time for the leader's heartbeat, with which the next report should go.
-    return Math.min(leadership.dueMs, this.#report.dueMs + TICK_MS);
-  }
-
-  #review(leadership: Leadership, nowMs: number): void {
-    this.#report.updateMetrics(leadership);
-    this.#outages.see(this.operations.status(), nowMs);
-    this.#cutLinks.check(this.#members.alive(nowMs), nowMs);
-  }
-
-  /** Looks for what no message reports, and does the leader's chores. */
-  async #probe(leadership: Leadership, nowMs: number): Promise<void> {
-    this.#probeAtMs = nowMs + PROBE_MS;
-    const seeksTakeovers = !this.#ticker.isQuiet(2 * PROBE_MS) || nowMs >= this.#takeoversAtMs;
-    if (seeksTakeovers) this.#takeoversAtMs = nowMs + QUIET_TAKEOVERS_MS;
-    this.#host.partitions.probe(seeksTakeovers);
-    this.#messages.expire();
-    void leadership.adjustVoters(this.#members.electorate(nowMs));
-    if (leadership.isLeader) this.#cleanUp(nowMs);
-    const isDiskFull = (await this.#options.storage.bytesFree()) === 0;
-    if (isDiskFull !== this.#report.isDiskFull) {
-      this.#report.isDiskFull = isDiskFull;
-      this.changed();
-    }
-    this.#handOver(leadership);
-  }
-
-  #cleanUp(nowMs: number): void {
-    const { tasks } = this.#host;
-    const { count } = this.#options.config.partitions;
-    // Checked each time, because each node that has fetched the data writes the record, also after the others have opened.
-    void tasks.run("ending the acceptance of a loss", () => this.#takeovers.endAcceptedLoss(count));
-    if (nowMs < this.#sweepAtMs) return;
-    this.#sweepAtMs = nowMs + SWEEP_RETRY_MS;
-    void tasks.run("removing unreferenced blobs", async () => {
-      await this.#host.sweepBlobs();
-      this.#sweepAtMs = nowMs + SWEEP_MS;
-    });
-  }
-
-  /** Fails the requests to nodes that have died, so that they are repeated at the next owner. */
-  #noteLiving(nowMs: number): void {
-    const living = new Set(this.#members.alive(nowMs).map(({ id }) => id));
-    const before = this.#living;
-    this.#living = living;
-    for (const id of before.difference(living)) {
-      this.#options.log.warn({ node: id }, "lost a node");
-      this.#transport.lose(id);
-      this.#options.nodeLost?.();
-    }
-    for (const id of living.difference(before)) {
-      if (id !== this.#self) this.#options.log.info({ node: id }, "found a node");
-    }
-    if (before.symmetricDifference(living).size > 0) this.#noteNews();
   }
 
   // --- Messages of other nodes --------------------------------------------------------------------------
