@@ -48,7 +48,7 @@ import { BuildProcesses } from "../compile/index.ts";
 import { agentOf } from "../actors/message/index.ts";
 import { Outputs, Subscriptions } from "../actors/feeds/index.ts";
 import { positionIdentityOf } from "../actors/log/index.ts";
-import { PartitionAccess } from "../actors/pool/index.ts";
+import { LogGrowth, PartitionAccess } from "../actors/pool/index.ts";
 import { Late } from "./late.ts";
 import { createRuntime, type KernelCallbacks, type Runtime } from "./node-runtime.ts";
 
@@ -171,7 +171,7 @@ export function createKernel(
     faultPoint,
   });
   const durable = (): number[] | undefined => cluster.durable(partitions.count);
-  const quotas = new QuotaAdmin({ partitions, own, pool, isDriver, durable });
+  const quotas = new QuotaAdmin({ partitions, own, pool, isDriver, logs: new LogGrowth(durable) });
 
   const subscriptions = new Subscriptions({
     log: storage.log,

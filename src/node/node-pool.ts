@@ -25,6 +25,7 @@ import { openInspector } from "./node-inspector.ts";
 import { type KernelData, type KernelOptions, retentionOf } from "./kernel-options.ts";
 import {
   GrowthGuard,
+  LogGrowth,
   MemoryWatch,
   NodeHealth,
   residentBytes,
@@ -207,7 +208,7 @@ export function createPool(options: KernelOptions, data: KernelData, inputs: Poo
     storage,
     memory,
     historyBytes: () => pool.retention.usage.bytes,
-    durable: () => listener.get().cluster().durable(config.partitions.count),
+    logs: new LogGrowth(() => listener.get().cluster().durable(config.partitions.count)),
     refusesChanges: () => health.changeRefusal() !== undefined,
     announce: (refusals) => pool.threads.set({ kind: "growth-refusals", refusals }),
   });

@@ -2,6 +2,7 @@
  * A simulated process: the real worker pool with simulated threads and storage. In a cluster, its `SimMember` opens
  * and closes its partitions. The rest of the process works like src/node/node-runtime.ts.
  */
+import { LogGrowth } from "../../src/actors/pool/health/log-growth.ts";
 import { QuotaKeeper } from "../../src/control/quotas/quota-keeper.ts";
 import { PartitionContended } from "../../src/actors/log/restart-recovery.ts";
 import { LogAppender } from "../../src/actors/log/log-appender.ts";
@@ -262,7 +263,9 @@ export class SimNode implements Writer {
       ...{ clock, scheduler, isDriver: () => pool.isReady(0) },
       partitions: Array.from({ length: this.ports.swarm.partitions }, (_, id) => id),
       query: this.routedQuery,
-      durable: () => (this.member?.forKernel ?? this.single).durable(this.ports.swarm.partitions),
+      logs: new LogGrowth(() =>
+        (this.member?.forKernel ?? this.single).durable(this.ports.swarm.partitions),
+      ),
     }).start(new Tasks(this.log, { clock, scheduler }));
   }
 

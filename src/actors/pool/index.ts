@@ -24,6 +24,7 @@ export type {
 } from "./cluster-port.ts";
 export { ClockWatch } from "./health/clock-watch.ts";
 export { GrowthGuard } from "./health/growth-guard.ts";
+export { LogGrowth } from "./health/log-growth.ts";
 export { MemoryWatch } from "./health/memory-watch.ts";
 export { NodeHealth } from "./health/node-health.ts";
 export { peakResidentBytes, residentBytes, sharedTemplateBytes } from "./health/resident-bytes.ts";

@@ -6,6 +6,7 @@
  * Without grants and credits, rounds only look for a reason to send some. A new quota and a durable actor that sends both write frames, so
  * these rounds rest while no log grows.
  */
+import type { LogGrowth } from "../../actors/pool/index.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Tasks } from "../../base/tasks.ts";
 import { CreditBook } from "./credit-book.ts";
@@ -25,8 +26,7 @@ export interface QuotaKeeperPorts extends CollectorPorts {
   readonly clock: Clock;
   /** Whether this node has partition 0. */
   isDriver(): boolean;
-  /** Returns the numbers of the newest durable frames of all partitions, or undefined if one is unknown. */
-  readonly durable: () => readonly number[] | undefined;
+  readonly logs: LogGrowth;
 }
 
 export class QuotaKeeper {
@@ -34,7 +34,6 @@ export class QuotaKeeper {
   #credits = new CreditBook();
   #collector: UseCollector | undefined;
   #isGranting = false;
-  #frames: string | undefined;
   #grownAtMs = -Infinity;
   #collectedAtMs = -Infinity;
   /** Workers that have not acknowledged their grants yet. */
@@ -51,9 +50,7 @@ export class QuotaKeeper {
 
   #mayRest(): boolean {
     const nowMs = this.#ports.clock.monotonicMs();
-    const frames = this.#ports.durable()?.join();
-    if (frames === undefined || frames !== this.#frames) this.#grownAtMs = nowMs;
-    this.#frames = frames;
+    if (this.#ports.logs.hasGrown()) this.#grownAtMs = nowMs;
     const isIdle = !this.#isGranting && nowMs - this.#grownAtMs > AFTER_FRAMES_MS;
     return isIdle && nowMs - this.#collectedAtMs < REST_MS_MAX;
   }

@@ -15,7 +15,7 @@ import { type SpacePorts, SpaceWatch } from "./space-watch.ts";
 const CHECK_MS = 1000;
 const MEASURING = "measuring the storage";
 
-export interface GrowthPorts extends Pick<SpacePorts, "durable"> {
+export interface GrowthPorts extends Pick<SpacePorts, "logs"> {
   readonly config: Config;
   readonly log: Logger;
   readonly storage: SpacePorts["storage"];
@@ -33,10 +33,16 @@ export class GrowthGuard {
   #refusals: GrowthRefusals = {};
 
   constructor(ports: GrowthPorts) {
-    const { config, storage, historyBytes, durable } = ports;
+    const { config, storage, historyBytes, logs } = ports;
     const logBytesMax = config.storage.sizeBytesMax;
     this.#ports = ports;
-    this.#space = new SpaceWatch({ storage, logBytesMax, historyBytes, durable });
+    this.#space = new SpaceWatch({
+      storage,
+      logBytesMax,
+      historyBytes,
+      logs,
+      partitions: config.partitions.count,
+    });
   }
 
   /** The last measurement. Undefined until the first one has ended. */

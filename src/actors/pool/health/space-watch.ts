@@ -10,6 +10,7 @@
  */
 import { GIB, MIB } from "../../../base/quantities/units.ts";
 import { segmentBytesOf, type Storage, type StorageSpace } from "../../../storage/index.ts";
+import type { LogGrowth } from "./log-growth.ts";
 
 /** Checkpoints and merges of the index write new blobs before they delete old ones, so they need more space as the data grows. */
 const RESERVE_SHARE = 0.05;
@@ -34,8 +35,8 @@ export interface SpacePorts {
   /** The setting `storage.sizeBytesMax`. */
   readonly logBytesMax: number;
   historyBytes(): number;
-  /** Returns the numbers of the newest durable frames of all partitions, or undefined if one is unknown. */
-  readonly durable: () => readonly number[] | undefined;
+  readonly logs: LogGrowth;
+  readonly partitions: number;
 }
 
 export class SpaceWatch {
@@ -50,7 +51,6 @@ export class SpaceWatch {
   #isNearReserve = false;
   /** Free bytes below which space is scarce. Undefined unless the last measurement has found more. */
   #scarceBytes: number | undefined;
-  #frames: string | undefined;
   /** Number of checks since a log has grown. */
   #idleChecks = 0;
 
@@ -86,12 +86,9 @@ export class SpaceWatch {
 
   /** Called once for each check. Returns whether it may skip the measurement. */
   #isIdle(): boolean {
-    const durable = this.#ports.durable();
-    const before = this.#frames;
-    this.#frames = durable?.join();
-    this.#idleChecks = durable !== undefined && this.#frames === before ? this.#idleChecks + 1 : 0;
+    this.#idleChecks = this.#ports.logs.hasGrown() ? 0 : this.#idleChecks + 1;
     // A measurement of NATS reads the size of only one partition's log, so it takes a round of them to find the final size.
-    const checks = this.#idleChecks - (durable?.length ?? 0);
+    const checks = this.#idleChecks - this.#ports.partitions;
     return checks > 0 && checks % IDLE_CHECKS !== 0;
   }
 }

@@ -2,7 +2,7 @@
 import { pino } from "pino";
 import { expect, test } from "vitest";
 import type { GrowthRefusals } from "../../../../src/actors/partition/state/growth-refusals.ts";
-import { GrowthGuard } from "../../../../src/actors/pool/index.ts";
+import { GrowthGuard, LogGrowth } from "../../../../src/actors/pool/index.ts";
 import { loadConfig } from "../../../../src/base/config/config.ts";
 import { GIB, MIB } from "../../../../src/base/quantities/units.ts";
 
@@ -17,7 +17,7 @@ class Scene {
   diskBytesFree = Infinity;
   refusals: GrowthRefusals = {};
   readonly guard = new GrowthGuard({
-    config: loadConfig({}),
+    config: { ...loadConfig({}), partitions: { ...loadConfig({}).partitions, count: 1 } },
     log: pino({ enabled: false }),
     storage: {
       space: async () => ({ ...this.space, bytesFree: this.space.bytesFree - this.reusableBytes }),
@@ -25,7 +25,7 @@ class Scene {
       freeReusable: async () => void (this.reusableBytes = 0),
     },
     memory: this.memory,
-    durable: () => (this.frame === undefined ? undefined : [this.frame]),
+    logs: new LogGrowth(() => (this.frame === undefined ? undefined : [this.frame])),
     historyBytes: () => this.historyBytes,
     refusesChanges: () => this.refusesChanges,
     announce: (refusals) => (this.refusals = refusals),

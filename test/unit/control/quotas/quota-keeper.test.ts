@@ -2,7 +2,7 @@
 import { pino } from "pino";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import type { Backlog, WorkerReport } from "../../../../src/actors/partition/quota-reports.ts";
-import type { PartitionCalls } from "../../../../src/actors/pool/index.ts";
+import { LogGrowth, type PartitionCalls } from "../../../../src/actors/pool/index.ts";
 import { systemScheduler as scheduler } from "../../../../src/base/scheduler.ts";
 import { Tasks } from "../../../../src/base/tasks.ts";
 import { QuotaKeeper } from "../../../../src/control/quotas/quota-keeper.ts";
@@ -32,7 +32,7 @@ beforeEach(async () => {
     scheduler,
     partitions: [0],
     isDriver: () => true,
-    durable: () => [frame],
+    logs: new LogGrowth(() => [frame]),
     query: query as PartitionCalls["query"],
   }).start(new Tasks(pino({ enabled: false }), { clock, scheduler }));
   await queriesDuring(2000);
