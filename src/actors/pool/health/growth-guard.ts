@@ -36,13 +36,7 @@ export class GrowthGuard {
     const { config, storage, historyBytes, logs } = ports;
     const logBytesMax = config.storage.sizeBytesMax;
     this.#ports = ports;
-    this.#space = new SpaceWatch({
-      storage,
-      logBytesMax,
-      historyBytes,
-      logs,
-      partitions: config.partitions.count,
-    });
+    this.#space = new SpaceWatch({ storage, logBytesMax, historyBytes, logs });
   }
 
   /** The last measurement. Undefined until the first one has ended. */

@@ -36,7 +36,6 @@ export interface SpacePorts {
   readonly logBytesMax: number;
   historyBytes(): number;
   readonly logs: LogGrowth;
-  readonly partitions: number;
 }
 
 export class SpaceWatch {
@@ -87,8 +86,7 @@ export class SpaceWatch {
   /** Called once for each check. Returns whether it may skip the measurement. */
   #isIdle(): boolean {
     this.#idleChecks = this.#ports.logs.hasGrown() ? 0 : this.#idleChecks + 1;
-    // A measurement of NATS reads the size of only one partition's log, so it takes a round of them to find the final size.
-    const checks = this.#idleChecks - this.#ports.partitions;
+    const checks = this.#idleChecks - (this.measured?.lagCalls ?? 0);
     return checks > 0 && checks % IDLE_CHECKS !== 0;
   }
 }

@@ -7,7 +7,7 @@ import { loadConfig } from "../../../../src/base/config/config.ts";
 import { GIB, MIB } from "../../../../src/base/quantities/units.ts";
 
 class Scene {
-  readonly space = { bytes: 0, bytesFree: Infinity, boundBy: "disk" as const };
+  readonly space = { bytes: 0, bytesFree: Infinity, boundBy: "disk" as const, lagCalls: 1 };
   readonly memory = { isFull: false, isNearlyFull: false, warning: undefined };
   historyBytes = 0;
   reusableBytes = 0;
@@ -17,7 +17,7 @@ class Scene {
   diskBytesFree = Infinity;
   refusals: GrowthRefusals = {};
   readonly guard = new GrowthGuard({
-    config: { ...loadConfig({}), partitions: { ...loadConfig({}).partitions, count: 1 } },
+    config: loadConfig({}),
     log: pino({ enabled: false }),
     storage: {
       space: async () => ({ ...this.space, bytesFree: this.space.bytesFree - this.reusableBytes }),

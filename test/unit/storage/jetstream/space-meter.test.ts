@@ -16,15 +16,18 @@ test("knows no free space without a limit, and otherwise that of the blob stream
   expect([Math.round(bytesFree / 10_000), boundBy]).toEqual([40, "stream"]);
 });
 
-test("counts the frames that another node has appended", async () => {
+test("counts the frames of another node within the number of measurements that it reports", async () => {
   const options = { cluster: newCluster(), hasSeveralNodes: true, partitions: 4 };
   const [own, other] = [
     await openJetStream(connection, options),
     await openJetStream(connection, options),
   ];
   const before = (await own.space()).bytes;
-  await other.log.append(3, 0, new Uint8Array(10_000), 1);
-  await expect.poll(async () => (await own.space()).bytes).toBeGreaterThan(before + 10_000);
+  // The first measurement has had its turn at this partition, so its next turn is the last one.
+  await other.log.append(0, 0, new Uint8Array(10_000), 1);
+  let space = await own.space();
+  for (let calls = space.lagCalls!; calls > 0; calls--) space = await own.space();
+  expect(space.bytes).toBeGreaterThan(before + 10_000);
 });
 
 test("divides the free space of an account by the replicas", () => {
