@@ -41,6 +41,11 @@ const LOGIN_TIMEOUT_S = 5;
  * is repaired, sends into it, and refuses the new one as a duplicate.
  */
 const ROUTE_PINGS = { ping_interval: "1s", ping_max: 3 };
+/**
+ * Number of routes to each other server, besides that of the system account. An account uses one route, and only the node's
+ * account has traffic between servers. Further routes would carry nothing but pings.
+ */
+const ROUTE_POOL_SIZE = 1;
 
 export interface ManagedPaths {
   /** Folder of the server. Its subfolder `jetstream` contains all data. */
@@ -198,6 +203,7 @@ function clusterOf(cluster: ServerCluster): object {
     // reach.
     no_advertise: isWildcard(host),
     ...ROUTE_PINGS,
+    pool_size: ROUTE_POOL_SIZE,
     // Both servers of a connection then need a certificate.
     ...tlsOf(cluster),
   };
