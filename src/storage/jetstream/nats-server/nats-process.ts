@@ -7,6 +7,7 @@ import { hostPort } from "../../../base/host-port.ts";
 import { type Greeting, readGreeting } from "../client/greeting.ts";
 import type { ServerCluster } from "./managed-config.ts";
 import { signal, whenEnded } from "./processes.ts";
+import { withTimerSlack } from "./timer-slack.ts";
 
 /** Maximum time until a new server accepts clients. The server reads all its data first. */
 const READY_MS_MAX = 300_000;
@@ -58,7 +59,10 @@ export class NatsProcess {
 
   static async start(plan: NatsProcessPlan): Promise<NatsProcess> {
     const logOffset = await sizeOf(plan.logFile);
-    return new NatsProcess(plan, startProcess(plan), logOffset);
+    const start = (): RunningProcess => startProcess(plan);
+    // A server that is alone has no heartbeats, so it would gain nothing.
+    const process = plan.cluster === undefined ? start() : withTimerSlack(start);
+    return new NatsProcess(plan, process, logOffset);
   }
 
   /** Takes over a server that an earlier node left running. */
