@@ -4,7 +4,8 @@ import type { NatsProcess } from "./nats-process.ts";
 
 export type Watched = Pick<NatsProcess, "answers" | "hasEnded">;
 
-const PAUSE_MS = 1000;
+/** Time between an answer and the next attempt, each of which costs both sides a new connection. */
+const PAUSE_MS = 5000;
 /**
  * Number of unanswered attempts in a row after which the server counts as hanging. A single one can also mean that the
  * node itself was paused.
