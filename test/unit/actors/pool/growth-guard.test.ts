@@ -2,12 +2,12 @@
 import { pino } from "pino";
 import { expect, test } from "vitest";
 import type { GrowthRefusals } from "../../../../src/actors/partition/state/growth-refusals.ts";
-import { GrowthGuard } from "../../../../src/actors/pool/index.ts";
+import { GrowthGuard, LogGrowth } from "../../../../src/actors/pool/index.ts";
 import { loadConfig } from "../../../../src/base/config/config.ts";
 import { GIB, MIB } from "../../../../src/base/quantities/units.ts";
 
 class Scene {
-  readonly space = { bytes: 0, bytesFree: Infinity, boundBy: "disk" as const };
+  readonly space = { bytes: 0, bytesFree: Infinity, boundBy: "disk" as const, lagCalls: 1 };
   readonly memory = { isFull: false, isNearlyFull: false, warning: undefined };
   historyBytes = 0;
   reusableBytes = 0;
@@ -25,7 +25,7 @@ class Scene {
       freeReusable: async () => void (this.reusableBytes = 0),
     },
     memory: this.memory,
-    durable: () => (this.frame === undefined ? undefined : [this.frame]),
+    logs: new LogGrowth(() => (this.frame === undefined ? undefined : [this.frame])),
     historyBytes: () => this.historyBytes,
     refusesChanges: () => this.refusesChanges,
     announce: (refusals) => (this.refusals = refusals),
