@@ -24,7 +24,7 @@ export interface RealAgentsOptions extends ScenarioOptions {
   readonly actors: number;
   /** Number of measured messages to each actor. */
   readonly messages: number;
-  /** Time for which a server is left idle before its memory is read. It collects its garbage in two steps, many seconds apart. */
+  /** Time for which a server is left idle before its memory or its wakes are measured. It collects its garbage in two steps, many seconds apart. */
   readonly idleSeconds: number;
   /** Commit to compare with. Empty for none. */
   readonly before: string;

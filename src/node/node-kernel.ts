@@ -171,7 +171,13 @@ export function createKernel(
     faultPoint,
   });
   const durable = (): number[] | undefined => cluster.durable(partitions.count);
-  const quotas = new QuotaAdmin({ partitions, own, pool, isDriver, logs: new LogGrowth(durable) });
+  const quotas = new QuotaAdmin({
+    partitions,
+    own,
+    pool,
+    isDriver,
+    logGrowth: new LogGrowth(durable),
+  });
 
   const subscriptions = new Subscriptions({
     log: storage.log,

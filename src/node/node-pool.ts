@@ -208,7 +208,7 @@ export function createPool(options: KernelOptions, data: KernelData, inputs: Poo
     storage,
     memory,
     historyBytes: () => pool.retention.usage.bytes,
-    logs: new LogGrowth(() => listener.get().cluster().durable(config.partitions.count)),
+    logGrowth: new LogGrowth(() => listener.get().cluster().durable(config.partitions.count)),
     refusesChanges: () => health.changeRefusal() !== undefined,
     announce: (refusals) => pool.threads.set({ kind: "growth-refusals", refusals }),
   });

@@ -333,7 +333,7 @@ export interface StorageSpace {
   /** The source of `bytesFree`: the file system, the limit of the NATS account, or the maximum size of the blob stream. */
   readonly boundBy: "disk" | "account" | "stream";
   /** Number of further measurements that it may take until `bytes` includes all earlier writes. Default: 0. */
-  readonly lagCalls?: number;
+  readonly lagMeasurements?: number;
 }
 
 export type Stores = Pick<Storage, "log" | "blobs" | "records">;

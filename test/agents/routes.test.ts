@@ -23,9 +23,9 @@ const INDEX = `
   };
   const routes = {
     show: (request) => Response.json([request.url, request.method, [...request.headers]]),
-    transfer: async (request) => {
+    transfer: async (request, ctx) => {
       (await request.body.getReader().read()).value.buffer.transfer();
-      return Response.json(request.headers.get("accept"));
+      return Response.json([request.headers.get("accept"), ctx.streamId]);
     },
     keep: (request) => ((kept = { request }), new Response()),
     keepHeaders: ({ headers }) => ((kept = { headers }), new Response()),
@@ -85,8 +85,8 @@ test.each(["x", "ä"])("tells the node's headers from similar ones of the client
   ]);
 });
 
-test("keeps the headers if the program transfers the buffer of the body first", () => {
-  expect(textOf(call(new Running(code), "/transfer"))).toBe('"a/b"');
+test("keeps the headers and the id of the stream if the program transfers the buffer of the body first", () => {
+  expect(textOf(call(new Running(code), "/transfer"))).toBe('["a/b","r"]');
 });
 
 test.each([

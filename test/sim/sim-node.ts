@@ -263,7 +263,7 @@ export class SimNode implements Writer {
       ...{ clock, scheduler, isDriver: () => pool.isReady(0) },
       partitions: Array.from({ length: this.ports.swarm.partitions }, (_, id) => id),
       query: this.routedQuery,
-      logs: new LogGrowth(() =>
+      logGrowth: new LogGrowth(() =>
         (this.member?.forKernel ?? this.single).durable(this.ports.swarm.partitions),
       ),
     }).start(new Tasks(this.log, { clock, scheduler }));

@@ -9,7 +9,7 @@ import {
   envelopeParts,
 } from "./envelope.ts";
 
-/** Offsets of the fields in which an envelope differs from a model. They lie in this order. */
+/** Offsets of the fields in which an envelope differs from a model. They lie in this order in `source`. */
 export interface OwnFields {
   readonly receiverFrom: number;
   readonly receiverTo: number;

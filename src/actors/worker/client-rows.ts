@@ -18,7 +18,7 @@ import type { SubmitMessages } from "./to-worker.ts";
 const ENVELOPE_ROW = 8;
 /** A send of a run is not encoded yet. Its row ends with its `OwnFields`. */
 const RUN_SEND_ROW = 9;
-/** A row with the offsets of their model precedes the sends of a run. */
+/** The sends of a run follow a row with the offsets of their model. */
 const MODEL_ROW = 3;
 const CHOSEN_ID = 1;
 const WANTS_REPLY = 2;

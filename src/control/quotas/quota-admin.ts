@@ -12,7 +12,7 @@ const WAIT_MS = 2000;
 
 type UseReader = () => Promise<ReadonlyMap<string, QuotaUse>>;
 
-export interface QuotaAdminPorts extends Pick<QuotaKeeperPorts, "logs"> {
+export interface QuotaAdminPorts extends Pick<QuotaKeeperPorts, "logGrowth"> {
   readonly partitions: PartitionAccess;
   readonly own: PartitionCalls;
   readonly pool: Pick<WorkerPool, "open">;
@@ -27,14 +27,14 @@ export class QuotaAdmin implements QuotaOperations {
   #onNode: { readonly partitions: string; readonly read: UseReader } | undefined;
 
   constructor(ports: QuotaAdminPorts) {
-    const { partitions, isDriver, logs } = (this.#ports = ports);
+    const { partitions, isDriver, logGrowth } = (this.#ports = ports);
     const cluster = through(partitions);
     this.keeper = new QuotaKeeper({
       ...cluster,
       partitions: partitions.ids,
       clock: systemClock,
       isDriver,
-      logs,
+      logGrowth,
     });
     this.#inCluster = readerOf(cluster, partitions.ids);
   }

@@ -26,7 +26,7 @@ export interface QuotaKeeperPorts extends CollectorPorts {
   readonly clock: Clock;
   /** Whether this node has partition 0. */
   isDriver(): boolean;
-  readonly logs: LogGrowth;
+  readonly logGrowth: LogGrowth;
 }
 
 export class QuotaKeeper {
@@ -50,7 +50,7 @@ export class QuotaKeeper {
 
   #mayRest(): boolean {
     const nowMs = this.#ports.clock.monotonicMs();
-    if (this.#ports.logs.hasGrown()) this.#grownAtMs = nowMs;
+    if (this.#ports.logGrowth.grewSinceLastCall()) this.#grownAtMs = nowMs;
     const isIdle = !this.#isGranting && nowMs - this.#grownAtMs > AFTER_FRAMES_MS;
     return isIdle && nowMs - this.#collectedAtMs < REST_MS_MAX;
   }

@@ -49,7 +49,7 @@ export class SpaceMeter {
     ];
     return {
       bytes: sum([...this.#sizes.values()]) + state.bytes,
-      lagCalls: this.#streams.length - 1,
+      lagMeasurements: this.#streams.length - 1,
       ...bounds.reduce((least, each) => (each.bytesFree < least.bytesFree ? each : least)),
     };
   }

@@ -64,9 +64,9 @@ export class Body {
     const content = this.#content;
     if (content === undefined) return null;
     if (this.#stream !== undefined) return this.#stream;
-    // A reader may transfer the buffer of the chunk, which also holds the headers of a route's request.
-    valuesOf(this.headers);
-    if (content instanceof Uint8Array) this.#stream = abortableStream(content, signals.get(this));
+    // A reader may transfer the chunk's buffer, so the chunk must not share it with the message of a request.
+    if (content instanceof Uint8Array)
+      this.#stream = abortableStream(whole([content]), signals.get(this));
     else this.#stream = "getReader" in content ? content : content.stream();
     // A second reader would take what is left for the whole content.
     if (this.#isUsed && !this.#stream.locked) this.#stream.getReader();

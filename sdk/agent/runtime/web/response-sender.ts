@@ -43,12 +43,12 @@ export interface Head {
 const PART_BYTES_MAX = 64 * 1024;
 /** Estimate of a part's envelope. It counts when many responses send little. */
 const ENVELOPE_BYTES = 512;
-/** Chunks that all responses read in one turn. A body with more is streamed. */
+/** Chunks that all responses read in one turn. A body with this many or more is streamed. */
 const TURN_CHUNKS_MAX = 50;
 /**
  * Calls of `pull` and `transform` in one turn, after its first chunk. A word of the AI SDK takes about twenty calls and two million fuel. Without
  * this limit, a backlog of words would make a long turn, which restarts on another thread (LONG_TURN_FUEL in src/actors/partition/turns/turn-batch.ts).
- * It applies only after the head has left, so that it makes no stream of a body that is complete at once.
+ * It does not apply before the head of a possible stream, because a body that is complete at once must stay a plain reply.
  */
 const TURN_CALLBACKS_MAX = 120;
 /** Time for a body whose caller can't get parts. No route waits longer. */
@@ -171,7 +171,8 @@ class ResponseSender {
   async #read(reader: ChunkReader): Promise<void> {
     while (this.#ending === undefined) {
       const { chunks } = spent;
-      const isCostly = this.#hasHead && chunks > 0 && callbacks.count >= TURN_CALLBACKS_MAX;
+      const mayPause = this.#hasHead || this.#streamMs === undefined;
+      const isCostly = mayPause && chunks > 0 && callbacks.count >= TURN_CALLBACKS_MAX;
       if (chunks >= TURN_CHUNKS_MAX || isCostly) {
         await this.#pause();
         continue;

@@ -15,7 +15,7 @@ import { type SpacePorts, SpaceWatch } from "./space-watch.ts";
 const CHECK_MS = 1000;
 const MEASURING = "measuring the storage";
 
-export interface GrowthPorts extends Pick<SpacePorts, "logs"> {
+export interface GrowthPorts extends Pick<SpacePorts, "logGrowth"> {
   readonly config: Config;
   readonly log: Logger;
   readonly storage: SpacePorts["storage"];
@@ -33,10 +33,10 @@ export class GrowthGuard {
   #refusals: GrowthRefusals = {};
 
   constructor(ports: GrowthPorts) {
-    const { config, storage, historyBytes, logs } = ports;
+    const { config, storage, historyBytes, logGrowth } = ports;
     const logBytesMax = config.storage.sizeBytesMax;
     this.#ports = ports;
-    this.#space = new SpaceWatch({ storage, logBytesMax, historyBytes, logs });
+    this.#space = new SpaceWatch({ storage, logBytesMax, historyBytes, logGrowth });
   }
 
   /** The last measurement. Undefined until the first one has ended. */

@@ -1,4 +1,4 @@
-/** Tells a periodic task whether any log has grown since its last run, so that it can rest while the cluster is idle. Each task needs its own instance. */
+/** Reports to a periodic task whether any log has grown since its last run, so that it can rest while the cluster is idle. Each task needs its own instance. */
 export class LogGrowth {
   readonly #durable: () => readonly number[] | undefined;
   #frames: string | undefined;
@@ -8,8 +8,8 @@ export class LogGrowth {
     this.#durable = durable;
   }
 
-  /** Compares with the previous call. Also true while the end of a log is unknown. */
-  hasGrown(): boolean {
+  /** Also true while the end of a log is unknown. */
+  grewSinceLastCall(): boolean {
     const before = this.#frames;
     this.#frames = this.#durable()?.join();
     return this.#frames === undefined || this.#frames !== before;

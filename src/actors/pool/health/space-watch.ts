@@ -35,7 +35,7 @@ export interface SpacePorts {
   /** The setting `storage.sizeBytesMax`. */
   readonly logBytesMax: number;
   historyBytes(): number;
-  readonly logs: LogGrowth;
+  readonly logGrowth: LogGrowth;
 }
 
 export class SpaceWatch {
@@ -85,8 +85,8 @@ export class SpaceWatch {
 
   /** Called once for each check. Returns whether it may skip the measurement. */
   #isIdle(): boolean {
-    this.#idleChecks = this.#ports.logs.hasGrown() ? 0 : this.#idleChecks + 1;
-    const checks = this.#idleChecks - (this.measured?.lagCalls ?? 0);
+    this.#idleChecks = this.#ports.logGrowth.grewSinceLastCall() ? 0 : this.#idleChecks + 1;
+    const checks = this.#idleChecks - (this.measured?.lagMeasurements ?? 0);
     return checks > 0 && checks % IDLE_CHECKS !== 0;
   }
 }

@@ -4,7 +4,7 @@ import type { NatsProcess } from "./nats-process.ts";
 
 export type Watched = Pick<NatsProcess, "answers" | "hasEnded">;
 
-/** Time between an answer and the next attempt, each of which costs both sides a new connection. */
+/** Time between an answer and the next attempt. Each attempt opens a connection. */
 const PAUSE_MS = 5000;
 /**
  * Number of unanswered attempts in a row after which the server counts as hanging. A single one can also mean that the

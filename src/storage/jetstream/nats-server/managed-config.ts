@@ -43,7 +43,7 @@ const LOGIN_TIMEOUT_S = 5;
 const ROUTE_PINGS = { ping_interval: "1s", ping_max: 3 };
 /**
  * Number of routes to each other server, besides that of the system account. An account uses one route, and only the node's
- * account has traffic between servers. Further routes would carry nothing but pings.
+ * account sends messages between servers. Further routes would carry only pings and the subscriptions of clients.
  */
 const ROUTE_POOL_SIZE = 1;
 

@@ -3,27 +3,30 @@
  * microseconds until all work is done. The heartbeats of a cluster wake each server about a hundred times a second, so these
  * polls are much of an idle server's CPU time. With longer sleeps, there are fewer of them.
  */
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 
 /** The default of Linux is 50 µs. Far more would delay the runtime when it replaces a thread that waits for the disk. */
 const SLACK_NS = 250_000;
-/** Stands for the slack with which this process has started. */
-const OWN_SLACK_NS = 0;
+const FILE = "/proc/self/timerslack_ns";
 
 /** Calls `spawn`, whose child process inherits the slack. Only a privileged process could set the slack of another one. */
 export function withTimerSlack<T>(spawn: () => T): T {
-  setSlack(SLACK_NS);
+  const ownNs = raiseSlack();
   try {
     return spawn();
   } finally {
-    setSlack(OWN_SLACK_NS);
+    if (ownNs !== undefined) writeFileSync(FILE, String(ownNs));
   }
 }
 
-function setSlack(ns: number): void {
+/** Returns the earlier slack of this process, or undefined if it can't be changed. */
+function raiseSlack(): number | undefined {
   try {
-    writeFileSync("/proc/self/timerslack_ns", String(ns), { flag: "r+" });
+    const ownNs = Number(readFileSync(FILE, "latin1"));
+    writeFileSync(FILE, String(Math.max(ownNs, SLACK_NS)));
+    return ownNs;
   } catch {
     // Only Linux has this file, and the server also works with the default.
+    return undefined;
   }
 }

@@ -7,7 +7,7 @@ import { loadConfig } from "../../../../src/base/config/config.ts";
 import { GIB, MIB } from "../../../../src/base/quantities/units.ts";
 
 class Scene {
-  readonly space = { bytes: 0, bytesFree: Infinity, boundBy: "disk" as const, lagCalls: 1 };
+  readonly space = { bytes: 0, bytesFree: Infinity, boundBy: "disk" as const, lagMeasurements: 1 };
   readonly memory = { isFull: false, isNearlyFull: false, warning: undefined };
   historyBytes = 0;
   reusableBytes = 0;
@@ -25,7 +25,7 @@ class Scene {
       freeReusable: async () => void (this.reusableBytes = 0),
     },
     memory: this.memory,
-    logs: new LogGrowth(() => (this.frame === undefined ? undefined : [this.frame])),
+    logGrowth: new LogGrowth(() => (this.frame === undefined ? undefined : [this.frame])),
     historyBytes: () => this.historyBytes,
     refusesChanges: () => this.refusesChanges,
     announce: (refusals) => (this.refusals = refusals),

@@ -32,7 +32,7 @@ beforeEach(async () => {
     scheduler,
     partitions: [0],
     isDriver: () => true,
-    logs: new LogGrowth(() => [frame]),
+    logGrowth: new LogGrowth(() => [frame]),
     query: query as PartitionCalls["query"],
   }).start(new Tasks(pino({ enabled: false }), { clock, scheduler }));
   await queriesDuring(2000);

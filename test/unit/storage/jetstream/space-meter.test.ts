@@ -23,10 +23,10 @@ test("counts the frames of another node within the number of measurements that i
     await openJetStream(connection, options),
   ];
   const before = (await own.space()).bytes;
-  // The first measurement has had its turn at this partition, so its next turn is the last one.
+  // The first measurement has read this partition's stream, so it is read last in the next round.
   await other.log.append(0, 0, new Uint8Array(10_000), 1);
   let space = await own.space();
-  for (let calls = space.lagCalls!; calls > 0; calls--) space = await own.space();
+  for (let calls = space.lagMeasurements!; calls > 0; calls--) space = await own.space();
   expect(space.bytes).toBeGreaterThan(before + 10_000);
 });
 
