@@ -109,7 +109,8 @@ export function cpuSecondsOfServers(servers: readonly NatsServer[]): number {
   return servers.reduce((sum, server) => sum + server.cpuSeconds(), 0);
 }
 
-function natsServerProgram(): string {
+/** Fetches the program if the machine has none. */
+export function natsServerProgram(): string {
   const found = spawnSync("sh", [SCRIPT], {
     stdio: ["ignore", "pipe", "inherit"],
     encoding: "utf8",

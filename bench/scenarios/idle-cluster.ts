@@ -11,7 +11,7 @@ import { launcherOf } from "../../test/upgrade/versions.ts";
 import { BenchCluster } from "../harness/cluster.ts";
 import { count, deployCounter, expectCount } from "../harness/counter.ts";
 import { freePorts } from "../harness/loopback.ts";
-import { cpuSecondsOfServers, startNatsServers } from "../harness/nats-server.ts";
+import { cpuSecondsOfServers, natsServerProgram, startNatsServers } from "../harness/nats-server.ts";
 import { cpuSecondsOf } from "../harness/process-stat.ts";
 import type { Report } from "../harness/report.ts";
 import { LAUNCHER } from "../harness/server-process.ts";
@@ -103,6 +103,7 @@ async function start(
 /** Returns the settings with which each node runs its own nats-server. */
 async function ownServerSettings(): Promise<string[][]> {
   process.env["CAXTON_CLUSTER_SECRET"] ??= crypto.randomUUID();
+  process.env["CAXTON_NATS_SERVER"] ??= natsServerProgram();
   const ports = await freePorts(2 * NODES);
   const routes = ports.slice(0, NODES);
   return routes.map((route, node) => [
