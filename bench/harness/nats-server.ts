@@ -1,14 +1,14 @@
 /** A nats-server on the core of this process. It keeps its ports and its data when it is killed and started again. */
 import { connect, type NatsConnection } from "@nats-io/transport-node";
-import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
+import { natsServerPath } from "../../examples/wordcount/nats-server.ts";
 import { endsWithUs } from "./at-exit.ts";
 import { freePorts, natsAccepts } from "./loopback.ts";
 import { cpuSecondsOf } from "./process-stat.ts";
 
-const SCRIPT = join(import.meta.dirname, "../../scripts/nats-server.sh");
 const HOST = "127.0.0.1";
 const START_MS_MAX = 10_000;
 const LOOK_MS = 20;
@@ -77,7 +77,7 @@ export async function startNatsServers(
   directory: string,
   syncInterval: string,
 ): Promise<NatsServer[]> {
-  const program = natsServerProgram();
+  const program = natsServerPath();
   const ports = await freePortsOf(count);
   const routes = ports.map((each) => `nats://${HOST}:${each.routes}`);
   const servers = ports.map((own, i) => {
@@ -104,19 +104,9 @@ export async function startNatsServers(
   }
 }
 
-/** Returns the total processor time of the servers. */
+/** Returns the total CPU time of the servers. */
 export function cpuSecondsOfServers(servers: readonly NatsServer[]): number {
   return servers.reduce((sum, server) => sum + server.cpuSeconds(), 0);
-}
-
-/** Fetches the program if the machine has none. */
-export function natsServerProgram(): string {
-  const found = spawnSync("sh", [SCRIPT], {
-    stdio: ["ignore", "pipe", "inherit"],
-    encoding: "utf8",
-  });
-  if (found.status !== 0) throw new Error("there is no nats-server to measure with");
-  return found.stdout.trim();
 }
 
 async function freePortsOf(servers: number): Promise<Ports[]> {

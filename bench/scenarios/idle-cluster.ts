@@ -5,13 +5,14 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
+import { natsServerPath } from "../../examples/wordcount/nats-server.ts";
 import { sum } from "../../src/base/collections/long-lists.ts";
 import { pathsIn } from "../../src/storage/jetstream/nats-server/managed-config.ts";
 import { launcherOf } from "../../test/upgrade/versions.ts";
 import { BenchCluster } from "../harness/cluster.ts";
 import { count, deployCounter, expectCount } from "../harness/counter.ts";
 import { freePorts } from "../harness/loopback.ts";
-import { cpuSecondsOfServers, natsServerProgram, startNatsServers } from "../harness/nats-server.ts";
+import { cpuSecondsOfServers, startNatsServers } from "../harness/nats-server.ts";
 import { cpuSecondsOf } from "../harness/process-stat.ts";
 import type { Report } from "../harness/report.ts";
 import { LAUNCHER } from "../harness/server-process.ts";
@@ -103,7 +104,7 @@ async function start(
 /** Returns the settings with which each node runs its own nats-server. */
 async function ownServerSettings(): Promise<string[][]> {
   process.env["CAXTON_CLUSTER_SECRET"] ??= crypto.randomUUID();
-  process.env["CAXTON_NATS_SERVER"] ??= natsServerProgram();
+  process.env["CAXTON_NATS_SERVER"] ??= natsServerPath();
   const ports = await freePorts(2 * NODES);
   const routes = ports.slice(0, NODES);
   return routes.map((route, node) => [

@@ -146,6 +146,21 @@ test.each([
   expect(counts[1]).toBeLessThanOrEqual(most);
 });
 
+test("reads a body of many steps in short turns, also if it must be sent whole", () => {
+  const { solo } = new Running(code);
+  const headers = { "http-method": "GET", "http-path": "/expensive" };
+  let turn = solo.deliver({ flags: FLAG_CLIENT | FLAG_WANTS_REPLY, replyWith: "r", headers });
+  let turns = 1;
+  for (; turn.isOpen; turns++) {
+    const pause = turn.effects.find((effect) => effect.kind === "timer" && effect.delayMs === 0);
+    if (pause?.kind !== "timer") break;
+    turn = solo.deliver({ flags: FLAG_TIMER, correlation: pause.id });
+  }
+  expect(textOf(turn)).toBe("x".repeat(120));
+  // The limit of chunks alone would give three turns.
+  expect(turns).toBeGreaterThan(4);
+});
+
 test("tells apart two responses of `fetch` that have no headers", () => {
   const actor = new Running(code);
   let turn = call(actor, "/calls");

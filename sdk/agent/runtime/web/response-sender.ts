@@ -48,7 +48,7 @@ const TURN_CHUNKS_MAX = 50;
 /**
  * Calls of `pull` and `transform` in one turn, after its first chunk. A word of the AI SDK takes about twenty calls and two million fuel. Without
  * this limit, a backlog of words would make a long turn, which restarts on another thread (LONG_TURN_FUEL in src/actors/partition/turns/turn-batch.ts).
- * It does not apply before the head of a possible stream, because a body that is complete at once must stay a plain reply.
+ * If the caller can get parts, the limit applies only after the head is sent, so that a body that is complete at once stays a plain reply.
  */
 const TURN_CALLBACKS_MAX = 120;
 /** Time for a body whose caller can't get parts. No route waits longer. */
@@ -171,8 +171,8 @@ class ResponseSender {
   async #read(reader: ChunkReader): Promise<void> {
     while (this.#ending === undefined) {
       const { chunks } = spent;
-      const mayPause = this.#hasHead || this.#streamMs === undefined;
-      const isCostly = mayPause && chunks > 0 && callbacks.count >= TURN_CALLBACKS_MAX;
+      const limitsCallbacks = this.#hasHead || this.#streamMs === undefined;
+      const isCostly = limitsCallbacks && chunks > 0 && callbacks.count >= TURN_CALLBACKS_MAX;
       if (chunks >= TURN_CHUNKS_MAX || isCostly) {
         await this.#pause();
         continue;

@@ -11,20 +11,20 @@ const FILE = "/proc/self/timerslack_ns";
 
 /** Calls `spawn`, whose child process inherits the slack. Only a privileged process could set the slack of another one. */
 export function withTimerSlack<T>(spawn: () => T): T {
-  const ownNs = raiseSlack();
+  const ownNs = changeSlack((ns) => Math.max(ns, SLACK_NS));
   try {
     return spawn();
   } finally {
-    if (ownNs !== undefined) writeFileSync(FILE, String(ownNs));
+    if (ownNs !== undefined) changeSlack(() => ownNs);
   }
 }
 
 /** Returns the earlier slack of this process, or undefined if it can't be changed. */
-function raiseSlack(): number | undefined {
+function changeSlack(change: (ns: number) => number): number | undefined {
   try {
-    const ownNs = Number(readFileSync(FILE, "latin1"));
-    writeFileSync(FILE, String(Math.max(ownNs, SLACK_NS)));
-    return ownNs;
+    const earlierNs = Number(readFileSync(FILE, "latin1"));
+    writeFileSync(FILE, String(change(earlierNs)));
+    return earlierNs;
   } catch {
     // Only Linux has this file, and the server also works with the default.
     return undefined;
