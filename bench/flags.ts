@@ -225,7 +225,7 @@ export const realAgents = {
   agents: { array: true, choices: CHATS, default: CHATS, describe: "chats to measure" },
   actors: { type: "number", default: 40 },
   messages: { type: "number", default: 18, describe: "measured messages to each actor" },
-  "idle-seconds": {
+  idleSeconds: {
     type: "number",
     default: 20,
     describe: "wait before memory and wakes are measured",

@@ -617,6 +617,8 @@ function finishOther(handler: Handler): void {
   }
   // When the handler ends, the host assigns the next effects to the turn's own handler again.
   if (acting === handler) acting = own;
+  // The handler's message may be large, and must not stay in snapshots.
+  if (chain.owner === handler) chain.owner = own;
   if (handler.outcome === FAILED) return;
   if (outcome.kind === "failed") {
     log.error("a handler failed:", outcome.error);
