@@ -146,7 +146,7 @@ test.each([
   expect(counts[1]).toBeLessThanOrEqual(most);
 });
 
-test("reads a body of many steps in short turns, also if it must be sent whole", () => {
+test("reads a body of many steps in short turns, even if it must be sent whole", () => {
   const { solo } = new Running(code);
   const headers = { "http-method": "GET", "http-path": "/expensive" };
   let turn = solo.deliver({ flags: FLAG_CLIENT | FLAG_WANTS_REPLY, replyWith: "r", headers });

@@ -575,6 +575,8 @@ export function finish(): number {
   runAll(atTurnEnd);
   runAll(beforeTimers);
   others?.forEach(finishOther);
+  // An ended handler's message may be large, and must not stay in snapshots.
+  if (chain.owner !== own && chainHandler().outcome.kind === "ended") chain.owner = own;
   const { outcome } = own;
   if (outcome.kind === "pending") {
     if (own.number === 0) own.number = host.ownHandler();
@@ -617,8 +619,6 @@ function finishOther(handler: Handler): void {
   }
   // When the handler ends, the host assigns the next effects to the turn's own handler again.
   if (acting === handler) acting = own;
-  // The handler's message may be large, and must not stay in snapshots.
-  if (chain.owner === handler) chain.owner = own;
   if (handler.outcome === FAILED) return;
   if (outcome.kind === "failed") {
     log.error("a handler failed:", outcome.error);

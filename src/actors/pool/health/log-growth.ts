@@ -8,7 +8,7 @@ export class LogGrowth {
     this.#durable = durable;
   }
 
-  /** Returns true also while the end of a log is unknown. */
+  /** Also returns true while the end of a log is unknown. */
   grewSinceLastCall(): boolean {
     const before = this.#frames;
     this.#frames = this.#durable()?.join();
