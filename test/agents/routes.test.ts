@@ -64,6 +64,14 @@ function call({ solo }: Running, path: string, more: Record<string, string> = {}
   });
 }
 
+/** Returns a turn, and the turns in which its response continues after each pause. */
+function turnsFrom(actor: Running, turn: Turn): Turn[] {
+  const pause = turn.effects.find((effect) => effect.kind === "timer" && effect.delayMs === 0);
+  if (pause?.kind !== "timer") return [turn];
+  const next = actor.solo.deliver({ flags: FLAG_TIMER, correlation: pause.id });
+  return [turn, ...turnsFrom(actor, next)];
+}
+
 const messagesOf = ({ effects }: Turn): Message[] =>
   effects.flatMap((effect) => ("message" in effect ? [effect.message] : []));
 const textOf = (turn: Turn): string =>
@@ -132,13 +140,7 @@ test.each([
   ["/expensive", 5, 20],
 ])("sends fewer chunks in a turn if they take many steps: %s", (path, least, most) => {
   const actor = new Running(code);
-  const counts: number[] = [];
-  for (let turn = call(actor, path); ;) {
-    counts.push(textOf(turn).length);
-    const pause = turn.effects.find((effect) => effect.kind === "timer" && effect.delayMs === 0);
-    if (pause?.kind !== "timer") break;
-    turn = actor.solo.deliver({ flags: FLAG_TIMER, correlation: pause.id });
-  }
+  const counts = turnsFrom(actor, call(actor, path)).map((turn) => textOf(turn).length);
   expect(counts.reduce((a, b) => a + b)).toBe(120);
   // The first turn decides whether the body is streamed at all.
   expect(counts[0]).toBe(50);
@@ -147,18 +149,13 @@ test.each([
 });
 
 test("reads a body of many steps in short turns, even if it must be sent whole", () => {
-  const { solo } = new Running(code);
+  const actor = new Running(code);
   const headers = { "http-method": "GET", "http-path": "/expensive" };
-  let turn = solo.deliver({ flags: FLAG_CLIENT | FLAG_WANTS_REPLY, replyWith: "r", headers });
-  let turns = 1;
-  for (; turn.isOpen; turns++) {
-    const pause = turn.effects.find((effect) => effect.kind === "timer" && effect.delayMs === 0);
-    if (pause?.kind !== "timer") break;
-    turn = solo.deliver({ flags: FLAG_TIMER, correlation: pause.id });
-  }
-  expect(textOf(turn)).toBe("x".repeat(120));
+  const request = { flags: FLAG_CLIENT | FLAG_WANTS_REPLY, replyWith: "r", headers };
+  const turns = turnsFrom(actor, actor.solo.deliver(request));
+  expect(textOf(turns.at(-1)!)).toBe("x".repeat(120));
   // The limit of chunks alone would give three turns.
-  expect(turns).toBeGreaterThan(4);
+  expect(turns.length).toBeGreaterThan(4);
 });
 
 test("tells apart two responses of `fetch` that have no headers", () => {
