@@ -575,7 +575,7 @@ export function finish(): number {
   runAll(atTurnEnd);
   runAll(beforeTimers);
   others?.forEach(finishOther);
-  // An ended handler's message may be large, and must not stay in snapshots.
+  // `chain.owner` would keep an ended handler's message, which may be large, in snapshots. The first check saves a call in most turns.
   if (chain.owner !== own && chainHandler().outcome.kind === "ended") chain.owner = own;
   const { outcome } = own;
   if (outcome.kind === "pending") {
