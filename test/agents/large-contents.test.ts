@@ -8,20 +8,41 @@ import { deployFiles } from "./probes.ts";
 
 const ACTOR = "default/store/a";
 const SOURCE = `
+import { TerminalError } from "caxton";
 const kept = [];
+const gate = Promise.withResolvers();
+const pipes = [];
 export async function onMessage({ content, headers }, ctx) {
   if (headers.do === "wait") await new Promise((over) => setTimeout(over, Number(headers.ms)));
   if (headers.do === "ask") await ctx.ask("default/store/b", "");
+  if (headers.do === "fail") {
+    await ctx.ask("default/store/b", "");
+    throw new TerminalError("no");
+  }
+  if (headers.do === "queue") await gate.promise;
+  if (headers.do === "open") {
+    gate.resolve();
+    // The queued handler ends during these jobs.
+    for (let job = 0; job < 10; job++) await undefined;
+    pipes.push(new ReadableStream().pipeThrough(new TransformStream()));
+  }
   if (headers.do === "keep") kept.push(content.slice(0, 300_001), content.slice(0, 70_001));
   if (headers.do === "make") ctx.send("default/store/b", new Uint8Array(${4 * MIB}).fill(1));
   return kept.map((bytes) => bytes.filter((byte) => byte === 120).length).join();
 }`;
 const wasm = await deployFiles(new Map([["index.ts", SOURCE]]));
+/** In a program with `fetch`, the runtime tracks the handler for which code works. */
+const fetching = await deployFiles(new Map([["index.ts", `${SOURCE}\nglobalThis.get = fetch;`]]));
 const LARGE = "x".repeat(4 * MIB);
 const { intervalMs } = loadConfig({}).snapshots;
 
-function driverOf(logBytesMax = 64 * MIB): ShardDriver {
-  const agent = { name: "store", wasm, guestKind: "quickjs" } as const;
+function driverOf(logBytesMax = 64 * MIB, code = wasm): ShardDriver {
+  const agent = {
+    name: "store",
+    wasm: code,
+    guestKind: "quickjs",
+    spec: "reentrant: true",
+  } as const;
   return new ShardDriver([agent], 1, {}, { logBytesMax });
 }
 
@@ -43,13 +64,19 @@ test.for([
   ["sent", "", { do: "make" }],
   ["held until a reply", LARGE, { do: "ask" }],
   ["held until a timer", LARGE, { do: "wait", ms: "1" }],
-] as const)("a snapshot omits a content that was %s", ([, text, headers]) => {
-  const driver = driverOf();
-  send(driver, text, headers);
-  pass(driver, 1);
-  driver.checkpoint();
-  expect(driver.trims).toHaveLength(1);
-  expect(storedBytes(driver)).toBeLessThan(MIB);
+  ["held until a handler let it go on, and then began a pipe", LARGE, { do: "queue" }, "open"],
+  // Only a turn with a large content clears the free pages.
+  ["held until the host ended its handler", LARGE, { do: "fail" }, "make"],
+] as const)("a snapshot omits a content that was %s", ([, text, headers, next]) => {
+  for (const code of [wasm, fetching]) {
+    const driver = driverOf(undefined, code);
+    send(driver, text, headers);
+    if (next !== undefined) send(driver, "", { do: next });
+    pass(driver, 1);
+    driver.checkpoint();
+    expect(driver.trims).toHaveLength(1);
+    expect(storedBytes(driver)).toBeLessThan(MIB);
+  }
 });
 
 test("the data between freed contents stays, also in a replay and a snapshot", () => {

@@ -37,13 +37,13 @@ export function isShielded(): boolean {
 
 /** Called when code starts or resumes for this owner. */
 export function runFor(owner: Handler | Shield | undefined): void {
-  chain.owner = owner;
+  if (chain.isTracked) chain.owner = owner;
   if (owner !== undefined && "shielded" in owner) owner.shielded.cancellation?.continued(owner);
 }
 
 /** Like `runFor`, for code that gets a rejection. */
 export function rejectFor(owner: Handler | Shield | undefined, error: unknown): void {
-  chain.owner = owner;
+  if (chain.isTracked) chain.owner = owner;
   if (owner === undefined) return;
   if ("shielded" in owner) owner.shielded.cancellation?.rejected(owner, error);
   else owner.cancellation?.rejected(undefined, error);

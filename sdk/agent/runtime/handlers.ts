@@ -127,8 +127,11 @@ const settled: Handler[] = [];
 /** Cancelled handlers whose promise is settled. They end with their last shielded code, which `Promise.all` does not wait for. */
 const ending = new Map<Handler, Outcome>();
 
-/** The handler for which the running code works. owners.ts keeps it up to date, in programs that need it. */
-export const chain: { owner: Handler | Shield | undefined } = { owner: undefined };
+/**
+ * The handler for which the running code works. owners.ts tracks it, in programs that need it. In the others it stays the turn's own
+ * handler, because nothing would restore that after a change.
+ */
+export const chain = { owner: undefined as Handler | Shield | undefined, isTracked: false };
 
 /** Returns the handler whose chain of promises has led to the running code, also if it has ended. */
 export function chainHandler(): Handler {
@@ -185,14 +188,14 @@ async function follow(handler: Handler, promise: Promise<unknown>): Promise<void
     value = await (promise.constructor === Promise
       ? promise
       : new Promise((resolve, reject) => void promise.then(resolve, reject)));
-    chain.owner = handler;
+    if (chain.isTracked) chain.owner = handler;
     if (handler.check !== undefined) {
       value = handler.check(value, handler);
       if (value instanceof Promise) value = await value;
     }
   } catch (error) {
     // Like `rejectFor` of cancellation.ts, which imports this file.
-    chain.owner = handler;
+    if (chain.isTracked) chain.owner = handler;
     handler.cancellation?.rejected(undefined, error);
     settle(handler, { kind: "failed", error });
     return;

@@ -41,6 +41,7 @@ const then: Then = function (done, failed) {
   return nativeThen.call(this, owned(done, runFor), owned(failed, rejectFor));
 };
 Reflect.defineProperty(Promise.prototype, "then", { value: then });
+chain.isTracked = true;
 
 /** Restores the owner when the promise settles. An async function costs a third less than `then`, and needs no closures. */
 async function restoreAfter(promise: Promise<unknown>, owner: typeof chain.owner): Promise<void> {

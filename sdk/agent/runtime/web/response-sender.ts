@@ -13,12 +13,11 @@ import {
   PART_BYTES_HEADER,
 } from "../../../../src/actors/message/large-bodies.ts";
 import { CALL_URL } from "../../../../src/actors/message/http-parts.ts";
-import { controllerOf, onCancel } from "../cancellation.ts";
+import { controllerOf, onCancel, runFor } from "../cancellation.ts";
 import { type Draft, draftOf } from "../draft.ts";
 import {
   ask,
   atTurnEnd,
-  chain,
   type Handler,
   PART,
   reply,
@@ -179,7 +178,7 @@ class ResponseSender {
       }
       atTurnEnd.add(this.#endTurn);
       // The source of a stream may call `fetch`, which works for this handler.
-      chain.owner = this.#handler;
+      runFor(this.#handler);
       this.#isReading = true;
       const { value } = await reader.read();
       this.#isReading = false;
