@@ -3,6 +3,7 @@
  * idle thread would keep the garbage of a burst, often 100 MB, and the memory of dropped WebAssembly instances.
  */
 import { performance } from "node:perf_hooks";
+import { getHeapStatistics } from "node:v8";
 import { threadCpuMs } from "./clock.ts";
 
 const CHECK_MS = 1000;
@@ -15,6 +16,14 @@ const COLLECTIONS = 2;
  * almost a millisecond for each MB of its heap.
  */
 const PAUSE_FACTOR = 30;
+/** A thread that has grown by less than this since its last collection must be idle for `LONG_IDLE_CHECKS`. Its next request may be near. */
+const GROWTH_BYTES_MIN = 32 * 1024 * 1024;
+const LONG_IDLE_CHECKS = 8;
+
+function heldBytes(): number {
+  const heap = getHeapStatistics();
+  return heap.total_heap_size + heap.external_memory;
+}
 
 /** Starts to watch the current thread. Does nothing if the process was started without `--expose-gc`. */
 export function collectWhenIdle(): void {
@@ -23,13 +32,22 @@ export function collectWhenIdle(): void {
   let lastCpuMs = threadCpuMs();
   let left = 0;
   let nextMs = 0;
+  let idleChecks = 0;
+  let collectedBytes = heldBytes();
+  const isDue = (): boolean =>
+    left < COLLECTIONS ||
+    idleChecks >= LONG_IDLE_CHECKS ||
+    heldBytes() - collectedBytes >= GROWTH_BYTES_MIN;
   setInterval(() => {
-    if (threadCpuMs() - lastCpuMs >= WORK_MIN * CHECK_MS) left = COLLECTIONS;
-    else if (left > 0 && performance.now() >= nextMs) {
+    const hasWorked = threadCpuMs() - lastCpuMs >= WORK_MIN * CHECK_MS;
+    idleChecks = hasWorked ? 0 : idleChecks + 1;
+    if (hasWorked) left = COLLECTIONS;
+    else if (left > 0 && performance.now() >= nextMs && isDue()) {
       left--;
       const startMs = performance.now();
       gc();
       nextMs = performance.now() + PAUSE_FACTOR * (performance.now() - startMs);
+      collectedBytes = heldBytes();
     }
     // Does not count the collection itself as work.
     lastCpuMs = threadCpuMs();
