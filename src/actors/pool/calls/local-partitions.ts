@@ -17,7 +17,7 @@ import type { NodeHealth } from "../health/node-health.ts";
 import { BytesInFlight, type BytesInFlightPorts, type NamespaceLoad } from "./bytes-in-flight.ts";
 import type { OwnershipCheck } from "./ownership-check.ts";
 import { errorOf } from "./result-errors.ts";
-import { RunInFlight } from "./run-in-flight.ts";
+import { RunsInFlight } from "./runs-in-flight.ts";
 import { unavailable } from "../unavailable.ts";
 import type { WorkerPool } from "../worker-pool.ts";
 import { randomUUID } from "node:crypto";
@@ -59,8 +59,6 @@ import { REPLY_GONE } from "../../partition/state/client-ids.ts";
 import { SubmissionRows, unpackResults } from "../../worker/client-rows.ts";
 import type { ClientResults } from "../../worker/from-worker.ts";
 
-/** A run takes whole blocks of this many request ids, so that finding it needs no entry for each send. */
-const BLOCK_IDS = 32;
 const DESTINATIONS_MAX = 10_000;
 const CHANGES: ReadonlySet<string> = new Set(["replace", "cancel", "task-claim"]);
 const CLIENT_NAME = /^[^/\0]{1,128}$/;
@@ -102,8 +100,7 @@ export interface LocalPartitionsPorts extends BytesInFlightPorts {
 export class LocalPartitions implements PartitionCalls {
   private readonly ports: LocalPartitionsPorts;
   private readonly requests = new Map<number, Request>();
-  /** The runs in flight, by each of their blocks. */
-  private readonly runs = new Map<number, RunInFlight>();
+  private readonly runs: RunsInFlight;
   /**
    * Batches by worker. Posting a message to a thread takes longer than handling a small message, so all messages of one turn
    * of the event loop share a post.
@@ -115,12 +112,12 @@ export class LocalPartitions implements PartitionCalls {
    * work for a small message.
    */
   private readonly destinations = new Map<string, Destination>();
-  private lastRequestId = 0;
   accepted = 0;
 
   constructor(ports: LocalPartitionsPorts) {
     this.ports = ports;
     this.bytesInFlight = new BytesInFlight(ports);
+    this.runs = new RunsInFlight(this.bytesInFlight);
     this.batches = new Batches(
       () => new SubmissionRows(),
       (worker, rows) => {
@@ -142,18 +139,7 @@ export class LocalPartitions implements PartitionCalls {
       for (const index of sends.keys()) listener.failed(index, error);
       return;
     }
-    const firstId = (blockOf(this.lastRequestId) + 1) * BLOCK_IDS;
-    const run = new RunInFlight(
-      firstId,
-      sends.length,
-      listener,
-      model.namespace,
-      this.bytesInFlight,
-    );
-    for (const block of blocksOf(run)) {
-      this.runs.set(block, run);
-      this.lastRequestId = (block + 1) * BLOCK_IDS - 1;
-    }
+    const run = this.runs.begin(sends.length, listener, model.namespace);
     const envelopes = new LikeEnvelopes(model.envelope, bytes);
     const waitsForMailbox = common.waitsForMailbox === true;
     for (const [index, send] of sends.entries()) {
@@ -162,12 +148,12 @@ export class LocalPartitions implements PartitionCalls {
         const worker = this.workerFor(partition);
         run.begin(index, partition, worker, envelopes.lengthOf(send));
         const rows = this.batches.openFor(worker);
-        rows.addSend(partition, firstId + index, waitsForMailbox, envelopes, send);
+        rows.addSend(partition, run.firstId + index, waitsForMailbox, envelopes, send);
       } catch (error) {
         listener.failed(index, error);
       }
     }
-    this.forgetIfEnded(run);
+    this.runs.forgetIfEnded(run);
   }
 
   ask(input: AskInput): Promise<AskResult> {
@@ -293,7 +279,7 @@ export class LocalPartitions implements PartitionCalls {
       );
       const worker = this.workerFor(partition);
       const lane = this.bytesInFlight.reserve(worker, namespace, envelope.length);
-      const requestId = ++this.lastRequestId;
+      const requestId = this.runs.idOutsideRuns();
       const timer = wantsReply ? this.startTimeout(requestId, partition, id, timeoutMs) : undefined;
       const bytes = envelope.length;
       this.requests.set(requestId, {
@@ -359,12 +345,12 @@ export class LocalPartitions implements PartitionCalls {
     for (const result of unpackResults(message)) {
       const { requestId } = result;
       const isFailed = result.kind === "refused" || result.kind === "failure";
-      const run = this.runs.get(blockOf(requestId));
+      const run = this.runs.find(requestId);
       if (run !== undefined) {
         const index = requestId - run.firstId;
         if (isFailed) run.failed(index, errorOf(result));
         else if (run.accepted(index, result.duplicate, result.frame!)) this.accepted++;
-        this.forgetIfEnded(run);
+        this.runs.forgetIfEnded(run);
       } else if (isFailed) {
         this.fail(requestId, errorOf(result));
       } else {
@@ -372,10 +358,6 @@ export class LocalPartitions implements PartitionCalls {
         if (request !== undefined) this.finish(request, result);
       }
     }
-  }
-
-  private forgetIfEnded(run: RunInFlight): void {
-    if (run.isEnded) for (const block of blocksOf(run)) this.runs.delete(block);
   }
 
   private async finishLarge(
@@ -424,17 +406,8 @@ export class LocalPartitions implements PartitionCalls {
     for (const [requestId, { partition }] of this.requests) {
       if (partitions?.has(partition) !== false) this.fail(requestId, error);
     }
-    for (const run of new Set(this.runs.values())) {
-      run.failAll(error, partitions);
-      this.forgetIfEnded(run);
-    }
+    this.runs.failAll(error, partitions);
   }
-}
-
-const blockOf = (requestId: number): number => Math.floor(requestId / BLOCK_IDS);
-
-function* blocksOf({ firstId, length }: RunInFlight): Generator<number> {
-  for (let id = firstId; id < firstId + length; id += BLOCK_IDS) yield blockOf(id);
 }
 
 /** Returns the number of the ask that an event belongs to, or 0 if the text is not a token. */

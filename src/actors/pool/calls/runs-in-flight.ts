@@ -1,11 +1,61 @@
-/** The sends of one run that wait for their results. They are numbers in one array, because an object for each would outlive several garbage collections. */
+/** The runs whose sends wait for their results, and the request ids by which results find them. */
 import type { RunListener } from "../../contract/messages.ts";
 import type { BytesInFlight, NamespaceLoad } from "./bytes-in-flight.ts";
 
 /** Numbers per send: its partition, its lane, and its bytes, which are 0 unless it is in flight. */
 const ROW = 3;
+/** A run takes whole blocks of this many request ids, so that finding it needs no entry for each send. */
+const BLOCK_IDS = 32;
 
-export class RunInFlight {
+const blockOf = (requestId: number): number => Math.floor(requestId / BLOCK_IDS);
+
+function* blocksOf({ firstId, length }: RunInFlight): Generator<number> {
+  for (let id = firstId; id < firstId + length; id += BLOCK_IDS) yield blockOf(id);
+}
+
+export class RunsInFlight {
+  readonly #byBlock = new Map<number, RunInFlight>();
+  readonly #bytesInFlight: BytesInFlight;
+  #lastId = 0;
+
+  constructor(bytesInFlight: BytesInFlight) {
+    this.#bytesInFlight = bytesInFlight;
+  }
+
+  /** Returns a request id for a single message. */
+  idOutsideRuns(): number {
+    return ++this.#lastId;
+  }
+
+  begin(length: number, listener: RunListener, namespace: NamespaceLoad): RunInFlight {
+    const firstId = (blockOf(this.#lastId) + 1) * BLOCK_IDS;
+    const run = new RunInFlight(firstId, length, listener, namespace, this.#bytesInFlight);
+    for (const block of blocksOf(run)) {
+      this.#byBlock.set(block, run);
+      this.#lastId = (block + 1) * BLOCK_IDS - 1;
+    }
+    return run;
+  }
+
+  find(requestId: number): RunInFlight | undefined {
+    return this.#byBlock.get(blockOf(requestId));
+  }
+
+  forgetIfEnded(run: RunInFlight): void {
+    if (run.isEnded) for (const block of blocksOf(run)) this.#byBlock.delete(block);
+  }
+
+  /** Fails the sends to `partitions`, or all sends if it is undefined. */
+  failAll(error: Error, partitions: ReadonlySet<number> | undefined): void {
+    for (const run of new Set(this.#byBlock.values())) {
+      run.failAll(error, partitions);
+      this.forgetIfEnded(run);
+    }
+  }
+}
+
+/** The sends of one run. They are numbers in one array, because an object for each would outlive several garbage collections. */
+class RunInFlight {
   /** The sends have consecutive request ids. */
   readonly firstId: number;
   readonly length: number;
@@ -53,7 +103,6 @@ export class RunInFlight {
     if (this.#end(index)) this.#listener.failed(index, error);
   }
 
-  /** Fails the sends to `partitions`, or all sends if it is undefined. */
   failAll(error: Error, partitions: ReadonlySet<number> | undefined): void {
     for (let index = 0; index < this.length; index++) {
       if (partitions?.has(this.#rows[index * ROW]!) !== false) this.failed(index, error);
