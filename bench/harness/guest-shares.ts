@@ -12,7 +12,7 @@ import {
   decodeDelta,
   type LoadedModule,
   readQuickJs,
-  withoutTracing,
+  patchQuickJs,
 } from "../../src/actors/wasm/index.ts";
 import { locate } from "../../src/actors/wasm/quickjs/stack-trace.ts";
 import { planAdditions } from "../../src/actors/wasm/rewrite/additions.ts";
@@ -150,7 +150,7 @@ async function build(folder: string): Promise<LoadedModule> {
 
 /** Returns the interpreter with the exports that the host needs, but without the code for fuel, call depth and write marks. */
 function unmetered(): WebAssembly.Module {
-  const bytes = withoutTracing(readQuickJs());
+  const bytes = patchQuickJs(readQuickJs());
   const model = parseModule(bytes, new Findings());
   const { start, end } = model.sections.get(SECTION.code)!;
   const code = new ByteReader(bytes, start, end);

@@ -27,7 +27,7 @@ export { Library } from "./python/library.ts";
 export { pythonAdapter } from "./python/python-adapter.ts";
 export { PythonGuest } from "./python/python-guest.ts";
 export { HOST_FUNCTION_NAMES, HOST_OBJECT, indexOf } from "./quickjs/host-function-names.ts";
-export { readQuickJs, withoutTracing } from "./quickjs/interpreter.ts";
+export { readQuickJs, patchQuickJs } from "./quickjs/interpreter.ts";
 export { quickJsAdapter } from "./quickjs/quickjs-adapter.ts";
 export { QUICKJS_EXPORT_NAMES, STRIP_SOURCE } from "./quickjs/quickjs-exports.ts";
 export { PROGRAM_FILE, QuickJsGuest } from "./quickjs/quickjs-guest.ts";

@@ -15,7 +15,7 @@ import {
   type RewrittenModule,
   tryRewriteModule,
   unwrapComponent,
-  withoutTracing,
+  patchQuickJs,
 } from "../../actors/wasm/index.ts";
 import type { GuestKind } from "../../actors/agent/index.ts";
 
@@ -90,7 +90,7 @@ function rewriteInterpreter(
   const known = interpreters.get(interpreterKey(plainSha256, limits));
   if (known !== undefined) return { findings: [], module: known, guestKind };
   const isQuickJs = guestKind === "quickjs";
-  const code = isQuickJs ? withoutTracing(bytes) : bytes;
+  const code = isQuickJs ? patchQuickJs(bytes) : bytes;
   const { findings, module } = tryRewriteModule(code, limits, { exports, marksWrites: isQuickJs });
   if (module !== undefined) keepInterpreter(plainSha256, limits, module);
   return { findings, module, guestKind };

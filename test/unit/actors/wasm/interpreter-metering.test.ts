@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { readQuickJs, withoutTracing } from "../../../../src/actors/wasm/index.ts";
+import { readQuickJs, patchQuickJs } from "../../../../src/actors/wasm/index.ts";
 import { UNCOUNTED_DEPTH_MAX } from "../../../../src/actors/wasm/rewrite/bounds.ts";
 import { tryRewriteModule } from "../../../../src/actors/wasm/rewrite/rewriter.ts";
 import { LIMITS as USUAL, resultOf, startRewritten } from "../../../support/rewritten.ts";
@@ -71,10 +71,10 @@ describe("the recursion of an interpreter", () => {
   });
 });
 
-test("removes the test for tracing from each instruction of QuickJS", () => {
+test("removes the test for tracing from each instruction of QuickJS, and corrects `==` in one place", () => {
   const plain = readQuickJs();
-  const patched = withoutTracing(plain);
+  const patched = patchQuickJs(plain);
   const changedBytes = plain.filter((byte, at) => byte !== patched[at]).length;
-  expect(changedBytes).toBe(220 * 9);
+  expect(changedBytes).toBe(220 * 9 + 42);
   expect(WebAssembly.validate(patched)).toBe(true);
 });
