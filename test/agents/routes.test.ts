@@ -38,6 +38,9 @@ const INDEX = `
     header: () => new Response("ab", { headers: { etag: "1" } }),
     type: () => Response.json("ab", { headers: { "content-type": "text/html" } }),
     types: () => new Response("ab", { headers: [["content-type", "application/json"], ["content-type", "a/b"]] }),
+    hole: () => new Response(ReadableStream.from(["a", undefined, "b"])),
+    words: async () => new Response(await new Response(ReadableStream.from(["hä", "12"])).text()),
+    upload: () => fetch("http://a.test", { method: "POST", body: ReadableStream.from(["hä", "12"]), headers: [["cookie", "a=1"], ["cookie", "b=2"]] }),
     cheap: () => counted(0),
     expensive: () => counted(29),
     calls: async () => Response.json([(await fetch("http://a.test")).status, (await fetch("http://a.test")).status]),
@@ -170,4 +173,15 @@ test("tells apart two responses of `fetch` that have no headers", () => {
     });
   }
   expect(textOf(turn)).toBe("[200,404]");
+});
+
+test("a body with an undefined chunk fails, and does not end there", () => {
+  expect(() => call(new Running(code), "/hole")).toThrow("a Uint8Array or a string, not undefined");
+});
+
+test.each([
+  ["/words", /^hä12$/],
+  ["/upload", /\r\ncookie: a=1; b=2\r\n.*\r\nhä12$/s],
+])("%s takes the strings of a stream as UTF-8", (path, sent) => {
+  expect(textOf(call(new Running(code), path))).toMatch(sent);
 });

@@ -11,6 +11,11 @@ import { loadConfig } from "../../src/base/config/config.ts";
 import { openEmbeddedStorage, type Storage } from "../../src/storage/index.ts";
 
 const EXPRESSIONS = {
+  // QuickJS stores a long concatenation as a rope.
+  equality: [
+    "(() => { const h = 'x'.repeat(9000), flat = 'x'.repeat(18000); return [flat, flat + 'y', h + h, [flat], new String(flat), { toString: () => h + h }, null, 0].map((other) => [h + h == other, other != h + h]).join('|'); })()",
+    "(() => { const all = [null, undefined, 0, 1, 0.5, 1n, 2n ** 70n, true, false, '', '1', [], Symbol.iterator]; return all.map((a) => all.map((b) => +(a == b)).join('')); })()",
+  ],
   url: [
     "new URL('../b?x=1#y', 'https://ada:pw@example.com:8080/a/c').href",
     "new URL('https://münchen.example/ü?q=ü').href",
@@ -71,6 +76,10 @@ const EXPRESSIONS = {
   http: [
     "[...new Headers([['B', ' 1 '], ['a', '2'], ['b', '3'], ['set-cookie', 'x'], ['set-cookie', 'y']])].join('|')",
     "new Headers({ 'a b': '1' })",
+    "(() => { const h = new Headers([['cookie', 'a=1'], ['Cookie', 'b=2']]); return [h.get('cookie'), ...h]; })()",
+    "(async () => { const a = new Response('abc'); a.body; const b = a.clone(); (await a.bytes())[0] = 88; return b.text(); })()",
+    "(async () => { const own = new Uint8Array([1]); (await new Response(ReadableStream.from([own])).bytes())[0] = 2; return own[0]; })()",
+    "Promise.all([undefined, null, 1, {}, new ArrayBuffer(1), new Uint16Array(1)].map((chunk) => new Response(ReadableStream.from([chunk])).text().catch((error) => error.name)))",
     "(() => { const a = new Headers({ a: '1' }); const b = new Headers(a); b.append('a', '2'); return [a.get('a'), b.get('a')]; })()",
     "new Response('\\ufeffab\\ufeff').text()",
     "Response.json({ a: 1 }, { status: 201 }).json()",

@@ -5,7 +5,14 @@ import { chain } from "../handlers.ts";
 import { host } from "../host.ts";
 import { Blob, FormData, bytesOf, contentOf, joined, newStream, streamOf } from "./blob.ts";
 import { Headers, valuesOf } from "./headers.ts";
-import { type Bytes, type ChunkReader, type Client, LongBody, whole } from "./http-call.ts";
+import {
+  type Bytes,
+  chunkBytes,
+  type ChunkReader,
+  type Client,
+  LongBody,
+  whole,
+} from "./http-call.ts";
 import { formOf, multipart, parametersOf } from "./multipart.ts";
 import { READABLE } from "./streams/keys.ts";
 import type { Readable } from "./streams/readable.ts";
@@ -94,7 +101,9 @@ export class Body {
   }
 
   bytes(): Promise<Bytes> {
-    return this.#read(whole);
+    const content = this.#stream ?? this.#content;
+    // The source of a stream, and a clone, may have its chunks too.
+    return this.#read(content !== undefined && "getReader" in content ? joined : whole);
   }
 
   async #read(join: typeof whole, client?: Client): Promise<Bytes> {
@@ -226,7 +235,7 @@ async function* partsOf(content: Blob | Stream, signal?: AbortSignal): AsyncGene
       const { done, value } = await reader.read();
       signal?.throwIfAborted();
       if (done) return;
-      yield value as Bytes;
+      yield chunkBytes(value);
     }
   } finally {
     signal?.removeEventListener("abort", cancel);

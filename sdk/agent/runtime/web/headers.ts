@@ -44,7 +44,8 @@ export class Headers {
   }
 
   get(name: string): string | null {
-    return valuesOf(this).get(keyOf(name))?.join(", ") ?? null;
+    const key = keyOf(name);
+    return valuesOf(this).get(key)?.join(separatorOf(key)) ?? null;
   }
 
   getSetCookie(): string[] {
@@ -68,7 +69,7 @@ export class Headers {
     for (const name of [...all.keys()].sort()) {
       const values = all.get(name) ?? [];
       if (name === COOKIE) for (const value of values) yield [name, value];
-      else yield [name, values.join(", ")];
+      else yield [name, values.join(separatorOf(name))];
     }
   }
 
@@ -103,8 +104,13 @@ export function linesOf(headers: Headers): string {
   let lines = "";
   if (all.size === 0) return lines;
   for (const name of [...all.keys()].sort())
-    lines += `${name}: ${all.get(name)!.join(name === COOKIE ? `\r\n${name}: ` : ", ")}\r\n`;
+    lines += `${name}: ${all.get(name)!.join(name === COOKIE ? `\r\n${name}: ` : separatorOf(name))}\r\n`;
   return lines;
+}
+
+/** A server would take a comma for a part of the first cookie. */
+function separatorOf(key: string): string {
+  return key === "cookie" ? "; " : ", ";
 }
 
 function keyOf(name: unknown): string {

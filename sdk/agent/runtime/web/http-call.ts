@@ -41,8 +41,7 @@ export interface Client {
 
 /** Reads a body as it arrives. */
 export interface ChunkReader {
-  /** The value is undefined at the end. */
-  read(): Promise<{ readonly value?: unknown }>;
+  read(): Promise<{ readonly done: boolean; readonly value?: unknown }>;
   cancel(reason?: unknown): void;
 }
 
@@ -308,7 +307,7 @@ export class LongBody {
     return {
       read: async () => {
         const part = await this.#next(`${PARTS_HEADER}: yes\r\n`);
-        return part.length > 0 ? { value: part } : {};
+        return { done: part.length === 0, value: part };
       },
       cancel: () => this.#end(),
     };
@@ -379,6 +378,15 @@ export class LongBody {
     if (this.#rest !== undefined) tellNode(this.#call.handler, `DELETE ${this.#rest}`);
     this.#rest = undefined;
   }
+}
+
+/** Returns the bytes of a chunk that a program's stream has given as a part of a body. */
+export function chunkBytes(chunk: unknown): Bytes {
+  if (chunk instanceof Uint8Array) return chunk as Bytes;
+  if (typeof chunk === "string") return host.encode(chunk) as Bytes;
+  const kind =
+    chunk === undefined || chunk === null ? chunk : Object.prototype.toString.call(chunk);
+  throw new TypeError(`a chunk of a body must be a Uint8Array or a string, not ${kind}`);
 }
 
 /** Joins parts. Copies a single part only if it is a view of a longer buffer, because it may be large. */

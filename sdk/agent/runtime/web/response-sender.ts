@@ -29,7 +29,7 @@ import { host } from "../host.ts";
 import { nodeHeader } from "../requests.ts";
 import { Wait } from "../waits.ts";
 import { joined } from "./blob.ts";
-import type { ChunkReader } from "./http-call.ts";
+import { chunkBytes, type ChunkReader } from "./http-call.ts";
 import { callbacks } from "./streams/keys.ts";
 
 export interface Head {
@@ -180,15 +180,13 @@ class ResponseSender {
       // The source of a stream may call `fetch`, which works for this handler.
       runFor(this.#handler);
       this.#isReading = true;
-      const { value } = await reader.read();
+      const { done, value } = await reader.read();
       this.#isReading = false;
       // oxlint-disable-next-line typescript/no-unnecessary-condition -- the body may have ended during the read
-      if (value === undefined || this.#ending !== undefined) return;
+      if (done || this.#ending !== undefined) return;
       atTurnEnd.add(resetBudget);
       if (spent.chunks++ === 0) callbacks.count = 0;
-      const chunk = typeof value === "string" ? host.encode(value) : value;
-      if (!(chunk instanceof Uint8Array))
-        throw new TypeError("the body of a Response has a chunk that is no Uint8Array");
+      const chunk = chunkBytes(value);
       if (chunk.length <= this.#turnBytesMax - spent.bytes) this.#add(chunk);
       else await this.#addLong(chunk);
     }
