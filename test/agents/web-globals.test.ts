@@ -11,8 +11,12 @@ import { loadConfig } from "../../src/base/config/config.ts";
 import { openEmbeddedStorage, type Storage } from "../../src/storage/index.ts";
 
 const EXPRESSIONS = {
-  // QuickJS stores a long concatenation as a rope.
-  equality: [
+  // See src/actors/wasm/quickjs/patches.ts.
+  patches: [
+    "[0n, 5n, -5n, 500n, -500n, -(2n ** 60n)].map((a) => [0.5, -0.5, 100.5, -100.5, -(2 ** 53), -(2 ** 60)].map((b) => [a < b, a >= b, b < a].join()))",
+    "['12:30:00-08:00', '12:30:00.123456-05:00', '12:30:00-0800', '12:30:00-08', '12:30-08:00', '12:30+05:30', '12:30:00+01', '12:30:00 -0800', 'GMT-0800'].map((rest) => ['2027-01-10 ', 'Jan 10, 2027 ', '10-Jan-2027 '].map((day) => Date.parse(day + rest)))",
+    "['0000-00-00', '12/45/2027', 'Jan 32, 2027'].map((text) => String(Date.parse(text)))",
+    "Promise.all(['nnnnn', 'nntnn', 'nnrnn', 'rnrtn', 'tnjnr', 'jnn'].map((calls) => { const g = (async function* () { yield 1; })(), by = { n: () => g.next(), t: () => g.throw(2), r: () => g.return(3), j: () => g.return(Promise.reject(4)) }; return Promise.allSettled([...calls].map((call) => by[call]())); }))",
     "(() => { const h = 'x'.repeat(9000), flat = 'x'.repeat(18000); return [flat, flat + 'y', h + h, [flat], new String(flat), { toString: () => h + h }, null, 0].map((other) => [h + h == other, other != h + h]).join('|'); })()",
     "(() => { const all = [null, undefined, 0, 1, 0.5, 1n, 2n ** 70n, true, false, '', '1', [], Symbol.iterator]; return all.map((a) => all.map((b) => +(a == b)).join('')); })()",
   ],
@@ -76,6 +80,7 @@ const EXPRESSIONS = {
   http: [
     "[...new Headers([['B', ' 1 '], ['a', '2'], ['b', '3'], ['set-cookie', 'x'], ['set-cookie', 'y']])].join('|')",
     "new Headers({ 'a b': '1' })",
+    "new Blob(['\\ufeffab']).text()",
     "(() => { const h = new Headers([['cookie', 'a=1'], ['Cookie', 'b=2']]); return [h.get('cookie'), ...h]; })()",
     "(async () => { const a = new Response('abc'); a.body; const b = a.clone(); (await a.bytes())[0] = 88; return b.text(); })()",
     "(async () => { const own = new Uint8Array([1]); (await new Response(ReadableStream.from([own])).bytes())[0] = 2; return own[0]; })()",

@@ -85,7 +85,7 @@ function exportsIn(section: ByteReader): [string, Uint8Array][] {
 }
 
 /** `edit` returns the new content of a section, or undefined to keep it. */
-function withSections(
+export function withSections(
   module: Uint8Array,
   edit: (id: number, section: ByteReader, fuelGlobal: number) => Uint8Array | undefined,
 ): Uint8Array {

@@ -71,10 +71,8 @@ describe("the recursion of an interpreter", () => {
   });
 });
 
-test("removes the test for tracing from each instruction of QuickJS, and corrects `==` in one place", () => {
-  const plain = readQuickJs();
-  const patched = patchQuickJs(plain);
-  const changedBytes = plain.filter((byte, at) => byte !== patched[at]).length;
-  expect(changedBytes).toBe(220 * 9 + 42);
+test("the patches of QuickJS give a valid module, and refuse any other code", () => {
+  const patched = patchQuickJs(readQuickJs());
   expect(WebAssembly.validate(patched)).toBe(true);
+  expect(() => patchQuickJs(patched)).toThrow("220 times, not 0");
 });
