@@ -21,6 +21,8 @@ const INDEX = `
       stream = stream.pipeThrough(new TransformStream({ transform: (chunk, out) => out.enqueue(chunk) }));
     return new Response(stream);
   };
+  async function* words() { yield "hä"; yield "12"; }
+  async function* refilled() { const buffer = new Uint8Array(1); for (buffer[0] of [65, 66, 67]) yield buffer; }
   const routes = {
     show: (request) => Response.json([request.url, request.method, [...request.headers]]),
     transfer: async (request, ctx) => {
@@ -41,6 +43,9 @@ const INDEX = `
     hole: () => new Response(ReadableStream.from(["a", undefined, "b"])),
     words: async () => new Response(await new Response(ReadableStream.from(["hä", "12"])).text()),
     upload: () => fetch("http://a.test", { method: "POST", body: ReadableStream.from(["hä", "12"]), headers: [["cookie", "a=1"], ["cookie", "b=2"]] }),
+    generated: () => new Response(words()),
+    reused: () => fetch("http://a.test", { method: "POST", body: refilled() }),
+    reusedBack: () => new Response(refilled()),
     cheap: () => counted(0),
     expensive: () => counted(29),
     calls: async () => Response.json([(await fetch("http://a.test")).status, (await fetch("http://a.test")).status]),
@@ -182,6 +187,14 @@ test("a body with an undefined chunk fails, and does not end there", () => {
 test.each([
   ["/words", /^hä12$/],
   ["/upload", /\r\ncookie: a=1; b=2\r\n.*\r\nhä12$/s],
-])("%s takes the strings of a stream as UTF-8", (path, sent) => {
+  ["/generated", /^hä12$/],
+  ["/reused", /\r\nABC$/],
+  ["/reusedBack", /^ABC$/],
+])("%s sends each chunk as it was given, and strings as UTF-8", (path, sent) => {
   expect(textOf(call(new Running(code), path))).toMatch(sent);
+});
+
+test("a generator is a body also in a program that names no stream", async () => {
+  const index = `export default { fetch: () => new Response((async function* () { yield "ab"; })()) };`;
+  expect(textOf(call(new Running(await build(index)), "/"))).toBe("ab");
 });

@@ -49,7 +49,7 @@ export class Blob {
   }
 
   async text(): Promise<string> {
-    return host.decode(this.#bytes);
+    return withoutBom(host.decode(this.#bytes));
   }
 
   stream(): ReadableStream<Uint8Array> {
@@ -176,16 +176,23 @@ export function streamOf(bytes: Uint8Array): ReadableStream<Uint8Array> {
   });
 }
 
-/**
- * Creates a stream that asks its source for nothing before somebody reads. Throws if the program does not contain the name
- * ReadableStream or a member `body`, because only such programs include the large code of streams.
- */
+/** Creates a stream that asks its source for nothing before somebody reads. */
 export function newStream(source: StreamSource): ReadableStream<Uint8Array> {
+  return new (streamClass())(source, { highWaterMark: 0 });
+}
+
+/** Throws if the program shows no sign of streams (see web-globals.ts of the node), because only such programs include their large code. */
+export function streamClass(): typeof ReadableStream {
   const Stream = Reflect.get(globalThis, "ReadableStream") as typeof ReadableStream | undefined;
   if (Stream === undefined) {
     throw new TypeError("A program that reads streams has to name ReadableStream somewhere");
   }
-  return new Stream(source, { highWaterMark: 0 });
+  return Stream;
+}
+
+export function withoutBom(text: string): string {
+  // A regular expression would search the whole text, and take about a microsecond for each character.
+  return text.startsWith("\ufeff") ? text.slice(1) : text;
 }
 
 web.blobBytes = (value) => (value instanceof Blob ? contentOf(value) : undefined);

@@ -3,7 +3,17 @@ import { openCharacterBytes } from "../../../../src/actors/message/http-parts.ts
 import { runFor } from "../cancellation.ts";
 import { chain } from "../handlers.ts";
 import { host } from "../host.ts";
-import { Blob, FormData, bytesOf, contentOf, joined, newStream, streamOf } from "./blob.ts";
+import {
+  Blob,
+  FormData,
+  bytesOf,
+  contentOf,
+  joined,
+  newStream,
+  streamClass,
+  streamOf,
+  withoutBom,
+} from "./blob.ts";
 import { Headers, valuesOf } from "./headers.ts";
 import {
   type Bytes,
@@ -62,9 +72,12 @@ export class Body {
     const content = source instanceof FormData ? multipart(source) : source;
     const type = typeOf(content);
     if (type !== "" && !this.headers.has("content-type")) this.headers.set("content-type", type);
-    const isStream = typeof content === "object" && "getReader" in content;
     if (content instanceof Blob || content instanceof LongBody) this.#content = content;
-    else this.#content = isStream ? (content as Stream) : bytesOf(content);
+    else if (typeof content !== "object") this.#content = bytesOf(content);
+    else if ("getReader" in content) this.#content = content as Stream;
+    else if (Symbol.asyncIterator in content)
+      this.#content = streamClass().from(content as AsyncIterable<Uint8Array>);
+    else this.#content = bytesOf(content);
   }
 
   get body(): Stream | null {
@@ -101,9 +114,7 @@ export class Body {
   }
 
   bytes(): Promise<Bytes> {
-    const content = this.#stream ?? this.#content;
-    // The source of a stream, and a clone, may have its chunks too.
-    return this.#read(content !== undefined && "getReader" in content ? joined : whole);
+    return this.#read(whole);
   }
 
   async #read(join: typeof whole, client?: Client): Promise<Bytes> {
@@ -198,9 +209,7 @@ async function collected(source: Iterable<Bytes> | AsyncIterable<Bytes>): Promis
 }
 
 function textOf(parts: readonly Bytes[]): string {
-  const text = host.decode(viewOf(parts));
-  // A regular expression would search the whole text, and take about a microsecond for each character.
-  return text.startsWith("\ufeff") ? text.slice(1) : text;
+  return withoutBom(host.decode(viewOf(parts)));
 }
 
 /** Unlike `whole`, returns a single part without a copy also if its buffer has other data, as that of a request has. */

@@ -380,9 +380,9 @@ export class LongBody {
   }
 }
 
-/** Returns the bytes of a chunk that a program's stream has given as a part of a body. */
+/** Returns the bytes of a chunk that a stream has given as a part of a body. They are a copy, because the source or a clone may change the chunk. */
 export function chunkBytes(chunk: unknown): Bytes {
-  if (chunk instanceof Uint8Array) return chunk as Bytes;
+  if (chunk instanceof Uint8Array) return new Uint8Array(chunk);
   if (typeof chunk === "string") return host.encode(chunk) as Bytes;
   const kind =
     chunk === undefined || chunk === null ? chunk : Object.prototype.toString.call(chunk);

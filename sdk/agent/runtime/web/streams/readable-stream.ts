@@ -102,7 +102,9 @@ export class ReadableStream {
     const { mode } = optionsOf(options);
     if (mode === undefined) return new ReadableStreamDefaultReader(this);
     if (textOf(mode) !== "byob" || optional.bytes === undefined)
-      throw new TypeError('The mode of a reader must be "byob", which needs a byte stream');
+      throw new TypeError(
+        'The only mode of a reader is "byob", and it needs a stream with type: "bytes"',
+      );
     return optional.bytes.reader(this);
   }
 
