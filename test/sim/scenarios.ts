@@ -10,6 +10,8 @@ interface Scenario {
   readonly name: string;
   readonly swarm: Partial<Swarm>;
   readonly branches: readonly Branch[];
+  /** Seeds that reach the branches together. They only shorten the search, which goes on if a change of the code spoils them. */
+  readonly firstSeeds?: readonly number[];
 }
 
 const PLAIN: Partial<Swarm> = {
@@ -30,14 +32,14 @@ const faults = (...kinds: Fault[]): Partial<Swarm> => ({ faults: new Set(kinds) 
 
 /** Takeovers that read fresh checkpoints and trimmed logs. */
 export const TAKEOVERS: Partial<Swarm> = {
-  ...{ nodes: 1, standbys: 0, loadAtMs: 0, loadMs: 200, requests: 60, badHandlers: 0 },
+  ...{ ...PLAIN, loadMs: 200, requests: 20 },
   ...{ ...faults("takeovers"), faultEveryMs: 10, ...MANY_CHECKPOINTS },
 };
 
 export const SCENARIOS: readonly Scenario[] = [
   {
     name: "takeovers between checkpoints",
-    swarm: { ...PLAIN, ...TAKEOVERS, requests: 20 },
+    swarm: TAKEOVERS,
     branches: [
       "replaced node stopped PARTITION_FENCED",
       "epoch frame misplaced",
@@ -90,6 +92,7 @@ export const SCENARIOS: readonly Scenario[] = [
       "rest of an HTTP response lost",
       "turn failed STATE_TOO_LARGE",
     ],
+    firstSeeds: [4, 9],
   },
   {
     name: "a busy operator",
@@ -103,6 +106,7 @@ export const SCENARIOS: readonly Scenario[] = [
       "actor reset",
       "replay diverged",
     ],
+    firstSeeds: [2, 6],
   },
   {
     name: "quotas",
@@ -160,6 +164,7 @@ export const SCENARIOS: readonly Scenario[] = [
       "cancellation followed an ask",
       "cancelled handler ended by the node",
     ],
+    firstSeeds: [2, 17],
   },
   {
     name: "kills during tasks",
@@ -174,6 +179,7 @@ export const SCENARIOS: readonly Scenario[] = [
       "program reconnected with tasks",
       "program told to stop a task",
     ],
+    firstSeeds: [2, 16],
   },
   {
     name: "kills during reverts",
@@ -185,6 +191,7 @@ export const SCENARIOS: readonly Scenario[] = [
       history: { keepMs: 86_400_000, bytesMax: Infinity, keepsStates: true },
     },
     branches: ["revert or fork cut short"],
+    firstSeeds: [5],
   },
   {
     name: "a cluster whose nodes are cut off",
@@ -204,14 +211,16 @@ const SEEDS_MAX = 100;
 
 /** Runs one seed after the other, until `coverage` has all branches of the scenario. Throws if a promise is broken. */
 export async function reach(
-  { name, swarm, branches }: Scenario,
+  { name, swarm, branches, firstSeeds = [] }: Scenario,
   coverage: Coverage,
 ): Promise<void> {
   const missing = (): Branch[] => branches.filter((branch) => !coverage.counts.has(branch));
-  for (let seed = 1; missing().length > 0; seed++) {
-    if (seed > SEEDS_MAX) throw new Error(`Never came up in "${name}": ${missing().join(", ")}`);
+  const seeds = new Set([...firstSeeds, ...Array.from({ length: SEEDS_MAX }, (_, i) => i + 1)]);
+  for (const seed of seeds) {
+    if (missing().length === 0) return;
     const { failure, coverage: reached } = await simulate(seed, "leader", swarm);
     if (failure !== undefined) throw new Error(`Seed ${seed} of "${name}": ${failure.message}`);
     coverage.add(reached);
   }
+  if (missing().length > 0) throw new Error(`Never came up in "${name}": ${missing().join(", ")}`);
 }

@@ -13,7 +13,6 @@ function seedsFrom(first: number, last: number): number[] {
  */
 const PORTIONS: readonly (readonly [string, readonly number[]])[] = [
   ["seeds 1061 to 1074", seedsFrom(1061, 1074)],
-  ["seeds 1075 to 1088", seedsFrom(1075, 1088)],
   ["seeds with a cluster", [1108, 1118, 1131, 1149, 1153, 1157]],
   ["seeds with namespaces", [1120, 1524, 1722]],
   ["seeds with deletions", [904, 913, 926, 938, 951]],

@@ -5,7 +5,7 @@ import { simulate } from "./simulate.ts";
 
 /** The follower does not show the newest trims, deletions and appends. */
 const BROKEN = ["is missing: blob", "its image has gone", "the log has a hole"];
-/** About one seed in ten shows the rarest failure, whichever seeds run. */
+/** About one seed in thirteen shows the rarest failure, whichever seeds run. */
 const SEEDS_MAX = 150;
 
 test("a node that reads at a follower breaks promises that it keeps at the leader", async () => {
