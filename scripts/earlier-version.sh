@@ -44,8 +44,8 @@ if [ ! -d "$folder" ]; then
   mv "$unpacked" "$folder"
 fi
 sh "$folder/scripts/setup.sh"
-# Its servers and commands start in half the time from a bundle.
-if [ -f "$folder/scripts/bundle.ts" ] && [ ! -f "$folder/.bundled" ]; then
+# Its servers and commands start in half the time from a bundle. The setup of later versions has made one, in lib.
+if [ -f "$folder/scripts/bundle.ts" ] && [ ! -f "$folder/lib/sources" ] && [ ! -f "$folder/.bundled" ]; then
   "$folder/node_modules/.bin/node" "$folder/scripts/bundle.ts" >&2
   touch "$folder/.bundled"
 fi
