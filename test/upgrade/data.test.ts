@@ -11,13 +11,14 @@ import { command, deadLettersOf, moduleOf, startNode, temporaryDirectory } from 
 import { beginLongContent, expectVersion10, fillVersion10, VERSION_10_SETS } from "./version-10.ts";
 import { fillVersion11, VERSION_11_SETS } from "./version-11.ts";
 import { fillVersion12 } from "./version-12.ts";
-import { fillVersion8, VERSION_8_SETS } from "./version-8.ts";
+import { fillVersion8 } from "./version-8.ts";
 import {
   CHECKPOINT_11,
   CHECKPOINT_12,
   CHECKPOINT_13,
   CHECKPOINT_14,
   CHECKPOINT_15,
+  CLUSTER_VERSION_1,
   launcherOf,
   OLDEST,
   OTHER_FORMATS,
@@ -27,8 +28,9 @@ import {
 
 const KEYS = Array.from({ length: 8 }, (_, actor) => `k${actor}`);
 /** With this many messages for each actor, the data has images in checkpoints, and turns after them. */
-const ROUNDS = 70;
-const SETS = ["snapshots.turnsMax=100"];
+const ROUNDS = 35;
+/** With few partitions, each gets enough turns for two checkpoints. */
+const SETS = ["snapshots.turnsMax=100", "partitions.count=2"];
 
 /** Messages with ids. The first one gets into a checkpoint, and the others stay in the frames after it. */
 const EARLY_SEND = { receiver: "default/adder/once", id: "early", content: bytes("5") };
@@ -36,20 +38,26 @@ const LATE_ASK = { receiver: "default/adder/once", id: "late", content: bytes("7
 const OPEN_ASK = { receiver: "default/keeper/waiter", id: "open", content: bytes("wait") };
 
 /**
- * A kill leaves a checkpoint and frames to replay, whose formats are the same on both engines. Releases also get a stop on
- * JetStream, and the first and the last get both on both engines.
+ * A kill leaves a checkpoint and frames to replay, whose formats are the same on both engines. Each release also gets a stop,
+ * and runs on JetStream. The stops come first, because a killed server leaves no compiled code for the next one.
  */
 const CASES = [
+  ...[OLDEST, PREVIOUS].map((commit) => ({
+    commit,
+    engine: "embedded",
+    signal: "SIGTERM" as const,
+  })),
+  { commit: CLUSTER_VERSION_1, engine: "jetstream", signal: "SIGTERM" as const },
+  ...[OLDEST, PREVIOUS].map((commit) => ({
+    commit,
+    engine: "jetstream",
+    signal: "SIGKILL" as const,
+  })),
   ...[...RELEASES, ...OTHER_FORMATS].map((commit) => ({
     commit,
     engine: "embedded",
     signal: "SIGKILL" as const,
   })),
-  ...RELEASES.map((commit) => ({ commit, engine: "jetstream", signal: "SIGTERM" as const })),
-  ...[OLDEST, PREVIOUS].flatMap((commit) => [
-    { commit, engine: "embedded", signal: "SIGTERM" as const },
-    { commit, engine: "jetstream", signal: "SIGKILL" as const },
-  ]),
 ];
 
 const keepers = (wire: Wire, text: "add" | "show"): Promise<KeeperMemory[]> =>
@@ -120,23 +128,18 @@ test.for(CASES)(
   "continues with the $engine data of $commit after $signal",
   async ({ commit, engine, signal }) => {
     const sets = [...SETS, ...(engine === "jetstream" ? await jetStreamSets() : [])];
-    const isVersion8 = commit === CHECKPOINT_11;
     const isVersion10 = commit === CHECKPOINT_13;
     // Version 12 stores more of the open HTTP calls that these data have.
     const isVersion11 = commit === CHECKPOINT_14 || commit === CHECKPOINT_15;
     const options = {
       directory: temporaryDirectory(),
-      sets: sets.concat(
-        isVersion8 ? VERSION_8_SETS : [],
-        isVersion10 ? VERSION_10_SETS : [],
-        isVersion11 ? VERSION_11_SETS : [],
-      ),
+      sets: sets.concat(isVersion10 ? VERSION_10_SETS : [], isVersion11 ? VERSION_11_SETS : []),
     };
     const launcher = launcherOf(commit);
     const hasSleepers = commit === CHECKPOINT_12;
     const earlierSets = options.sets.concat(hasSleepers ? SLEEPY : []);
     const earlier = await startNode({ ...options, launcher, sets: earlierSets });
-    const expectVersion8 = isVersion8 ? await fillVersion8(earlier) : undefined;
+    const expectVersion8 = commit === CHECKPOINT_11 ? await fillVersion8(earlier) : undefined;
     const expectVersion11 = isVersion11 ? await fillVersion11(earlier) : undefined;
     const expectVersion12 = commit === CHECKPOINT_15 ? await fillVersion12(earlier) : undefined;
     if (isVersion10) await fillVersion10(earlier);

@@ -7,9 +7,6 @@ import { fixtureModule, manifest } from "../support/wire.ts";
 import { askRoom, deployRoom, Guest, socketRoute } from "../web/room-agent.ts";
 import { clientOf, type Node } from "./nodes.ts";
 
-/** With few partitions, each gets enough turns for checkpoints. */
-export const VERSION_8_SETS = ["partitions.count=2"];
-
 const [ROOM, COUNTER] = ["default/room/one", "default/counter/one"];
 const CLOSURE = "default/closure/one";
 const COUNTER_SCHEDULE = { namespace: "default", agent: "counter", name: "yearly" };
