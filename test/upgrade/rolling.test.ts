@@ -17,9 +17,10 @@ import { launcherOf, PREVIOUS, PREVIOUS_CLUSTER_VERSION } from "./versions.ts";
 const NODES = ["a", "b", "c"];
 /** The default log is too small for large contents. */
 const SETS = ["partitions.count=8", "snapshots.turnsMax=100", "storage.sizeBytesMax=536870912"];
-const KEYS = Array.from({ length: 12 }, (_, actor) => `k${actor}`);
+/** Each agent has one actor in each partition. */
+const KEYS = Array.from({ length: 8 }, (_, actor) => `k${actor}`);
 /** Callers without a pause would take the CPU from the node that starts. Each pauses for a different time, so that they don't call in bursts. */
-const [PACE_MS, PACE_STEP_MS] = [100, 30];
+const [PACE_MS, PACE_STEP_MS] = [200, 30];
 
 test("nodes of two versions take partitions over from each other, and callers notice nothing", async () => {
   const previous = launcherOf(PREVIOUS);
