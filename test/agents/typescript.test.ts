@@ -13,6 +13,8 @@ import { typeScriptFixture } from "../support/typescript-agent.ts";
 
 const SPEC = {
   attemptsMax: 1,
+  // An endless loop would take many seconds to use up the default.
+  limits: { fuelPerMessage: 5_000_000_000 },
   supervision: { restartsMax: 1000 },
   config: { colour: "blue" },
   flags: { on: true },

@@ -98,6 +98,12 @@ async def handle(message, ctx):
             return f"{time_there} {time_there:%Z} {'Asia/Tokyo' in available_timezones()}"
         case "memory":
             kept = None
+            # Large objects fill most of the memory fast, and small ones the rest.
+            try:
+                while True:
+                    kept = (kept, bytes(1 << 20))
+            except MemoryError:
+                pass
             while True:
                 kept = (kept, message)
         case "object":
