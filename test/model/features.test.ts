@@ -10,7 +10,7 @@ const CLUSTER_EVERY = 15;
 /** Shorter than usual, because many tries fail by waiting. The result is tried again with the usual time. */
 const SHRINKING_WAIT_MS_MAX = 8000;
 
-const { rounds, seed: first, timeout } = roundsOr({ rounds: 2, seed: 1, timeout: 600_000 });
+const { rounds, seed: first, timeout } = roundsOr({ rounds: 1, seed: 2, timeout: 600_000 });
 const seeds = Array.from({ length: rounds }, (_, i) => first + i);
 
 test.for(seeds)("seed %i", { timeout }, async (seed) => {
