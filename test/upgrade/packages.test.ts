@@ -175,11 +175,14 @@ test("a document of yjs that is kept has the part that the edit adds", async () 
   expect([kept.report!.lost, kept.ask("b")]).toEqual([[], '{"body":"ba","notes":[1]}']);
 });
 
+const usedWith = ([top, write, read]: (typeof STATEFUL)[string]) =>
+  usedAndEdited(`${top}
+    export async function onMessage({ text }) { console.log("first"); ${write}; return JSON.stringify(${read}); }`);
+
 test.each(Object.entries({ ...STATEFUL, ...WITH_DATA }))(
   "the data of %s outlives an edit and its rollback",
-  async (name, [top, write, read]) => {
-    const { actor, edited } = await usedAndEdited(`${top}
-    export async function onMessage({ text }) { console.log("first"); ${write}; return JSON.stringify(${read}); }`);
+  async (name, program) => {
+    const { actor, edited } = await usedWith(program);
     const upgraded = actor.upgrade(edited);
     // That graph keeps the old description of its tool.
     const notes = name.includes("graph that a handler") ? [{ name: "agent" }] : [];
@@ -190,6 +193,17 @@ test.each(Object.entries({ ...STATEFUL, ...WITH_DATA }))(
     expect(back.ask("d")).toBe(actor.ask("d"));
   },
 );
+
+// Follows those tests, so that its builds are still cached.
+test("an upgrade that would lose a graph that a handler has made, with its checkpoints is refused", async () => {
+  const { actor, edited } = await usedWith(
+    WITH_DATA["LangGraph with a graph that a handler has made"]!,
+  );
+  const empty = new Running(actor.code).upgrade(edited);
+  expect(checked(actor.solo, empty.solo, empty.report!).lost).toContainEqual(
+    expect.objectContaining({ name: "agent" }),
+  );
+});
 
 test.each(["ajv", "immutable", "nanostores", "yjs"])(
   "the caches of %s don't stop a rollback to code without it",
@@ -280,17 +294,6 @@ test("a row gains a field although a store has it as a key", async () => {
   actor.ask("a");
   const next = actor.upgrade(await built(side(source, 1)));
   expect([next.report!.lost, next.ask("b")]).toEqual([[], '[[{"a":1,"b":2},3]]']);
-});
-
-test("an upgrade that would lose a graph that a handler has made, with its checkpoints is refused", async () => {
-  const [top, write] = WITH_DATA["LangGraph with a graph that a handler has made"]!;
-  const { actor, edited } = await usedAndEdited(
-    `${top} export async function onMessage({ text }) { ${write}; return "first"; }`,
-  );
-  const empty = new Running(actor.code).upgrade(edited);
-  expect(checked(actor.solo, empty.solo, empty.report!).lost).toContainEqual(
-    expect.objectContaining({ name: "agent" }),
-  );
 });
 
 test("a migration replaces the collection of a removed package", async () => {
