@@ -212,7 +212,13 @@ interface Body {
   json(): Promise<any>;
   text(): Promise<string>;
 }
-type BodyInit = string | BufferSource | Blob | URLSearchParams | ReadableStream<Uint8Array>;
+type BodyInit =
+  | string
+  | BufferSource
+  | Blob
+  | URLSearchParams
+  | ReadableStream<Uint8Array>
+  | AsyncIterable<Uint8Array | string>;
 type HeadersInit = ConstructorParameters<typeof Headers>[0];
 interface RequestInit {
   readonly method?: string;

@@ -194,7 +194,19 @@ test.each([
   expect(textOf(call(new Running(code), path))).toMatch(sent);
 });
 
-test("a generator is a body also in a program that names no stream", async () => {
-  const index = `export default { fetch: () => new Response((async function* () { yield "ab"; })()) };`;
-  expect(textOf(call(new Running(await build(index)), "/"))).toBe("ab");
+test("a generator is a body also in a program without streams, and ends after a bad chunk", async () => {
+  const index = `let hasEnded = false;
+    async function* chunks(last) { try { yield "a"; yield last; } finally { hasEnded = true; } }
+    export default { async fetch() {
+      const { name } = await new Response(chunks(1)).text().catch((error) => error);
+      return new Response(chunks(name + hasEnded));
+    } };`;
+  expect(textOf(call(new Running(await build(index)), "/"))).toBe("aTypeErrortrue");
+});
+
+test("sends a chunk that fills half of the memory", async () => {
+  const index = `export default { fetch: () => new Response(ReadableStream.from([new Uint8Array(9 << 20)])) };`;
+  const actor = new Running(await build(index, 256));
+  const sent = turnsFrom(actor, call(actor, "/")).map((turn) => textOf(turn).length);
+  expect(sent.reduce((sum, length) => sum + length)).toBe(9 << 20);
 });

@@ -10,7 +10,6 @@ import {
   contentOf,
   joined,
   newStream,
-  streamClass,
   streamOf,
   withoutBom,
 } from "./blob.ts";
@@ -76,7 +75,7 @@ export class Body {
     else if (typeof content !== "object") this.#content = bytesOf(content);
     else if ("getReader" in content) this.#content = content as Stream;
     else if (Symbol.asyncIterator in content)
-      this.#content = streamClass().from(content as AsyncIterable<Uint8Array>);
+      this.#content = streamFrom(content as AsyncIterable<Bytes>);
     else this.#content = bytesOf(content);
   }
 
@@ -114,7 +113,8 @@ export class Body {
   }
 
   bytes(): Promise<Bytes> {
-    return this.#read(whole);
+    // The source of a stream, and a clone, may have its chunks too.
+    return this.#read(this.#content !== undefined && "getReader" in this.#content ? joined : whole);
   }
 
   async #read(join: typeof whole, client?: Client): Promise<Bytes> {
@@ -180,7 +180,7 @@ export class Body {
     if (source === undefined || source instanceof Uint8Array || source instanceof Blob)
       return source;
     const [mine, other] = this.body!.tee();
-    this.#stream = mine;
+    this.#content = this.#stream = mine;
     return other;
   }
 
@@ -200,6 +200,14 @@ export class Body {
       };
     };
   }
+}
+
+/** A program without the large code of streams can't get at a body's stream, so a reader is enough there. */
+function streamFrom(source: AsyncIterable<Bytes>): Stream {
+  if (typeof ReadableStream === "function") return ReadableStream.from(source);
+  const steps = source[Symbol.asyncIterator]();
+  const reader = { read: async () => steps.next(), cancel: async () => steps.return?.() };
+  return { getReader: () => reader } as unknown as Stream;
 }
 
 async function collected(source: Iterable<Bytes> | AsyncIterable<Bytes>): Promise<Bytes[]> {
@@ -236,17 +244,20 @@ async function* partsOf(content: Blob | Stream, signal?: AbortSignal): AsyncGene
   // The runtime's own `await` restores no owner, and a read may run the stream's source.
   const { owner } = chain;
   // Ends a read for which the stream has nothing yet.
-  const cancel = (): void => void reader.cancel(signal!.reason).catch(() => undefined);
+  const cancel = (): void => void reader.cancel(signal?.reason).catch(() => undefined);
   signal?.addEventListener("abort", cancel);
+  let isDone = false;
   try {
     for (;;) {
       runFor(owner);
       const { done, value } = await reader.read();
       signal?.throwIfAborted();
-      if (done) return;
+      if ((isDone = done)) return;
       yield chunkBytes(value);
     }
   } finally {
+    // Lets the source clean up after a bad chunk, or a failed upload.
+    if (!isDone) cancel();
     signal?.removeEventListener("abort", cancel);
   }
 }

@@ -229,20 +229,23 @@ export class Call {
     let parts: Bytes[] = [];
     let length = 0;
     // A stream may be longer than the agent's memory.
-    const bytesMax = Array.isArray(body)
-      ? bodyBytesMax()
-      : Math.min(SMALL_BODY_BYTES, bodyBytesMax());
+    const isStream = !Array.isArray(body);
+    const bytesMax = isStream ? Math.min(SMALL_BODY_BYTES, bodyBytesMax()) : bodyBytesMax();
+    // The source of a stream may reuse its buffer.
+    const kept = (bytes: Bytes): Bytes => (isStream ? new Uint8Array(bytes) : bytes);
     for await (const part of body) {
-      parts.push(part);
       length += part.length;
-      if (length <= bytesMax) continue;
-      let rest = whole(parts);
+      if (length <= bytesMax) {
+        parts.push(kept(part));
+        continue;
+      }
+      let rest = whole([...parts, part]);
       for (; rest.length > bytesMax; rest = rest.subarray(bytesMax)) {
         const head = host.encode(`POST ${bodyUrl} HTTP/1.1\r\n\r\n`);
         const stored = await this.send(joined([head, rest.subarray(0, bytesMax)]));
         bodyUrl = stored.own[BODY_HEADER]!;
       }
-      parts = [rest];
+      parts = [kept(rest)];
       ({ length } = rest);
     }
     return { parts, bodyUrl };
@@ -380,9 +383,9 @@ export class LongBody {
   }
 }
 
-/** Returns the bytes of a chunk that a stream has given as a part of a body. They are a copy, because the source or a clone may change the chunk. */
+/** Returns the bytes of a chunk that a stream has given as a part of a body. Its source may change them at the next read. */
 export function chunkBytes(chunk: unknown): Bytes {
-  if (chunk instanceof Uint8Array) return new Uint8Array(chunk);
+  if (chunk instanceof Uint8Array) return chunk as Bytes;
   if (typeof chunk === "string") return host.encode(chunk) as Bytes;
   const kind =
     chunk === undefined || chunk === null ? chunk : Object.prototype.toString.call(chunk);

@@ -206,7 +206,8 @@ class ResponseSender {
   }
 
   #add(chunk: Uint8Array): void {
-    const isFirst = this.#chunks.push(chunk) === 1;
+    // Keeps a copy, because the source may reuse its buffer.
+    const isFirst = this.#chunks.push(new Uint8Array(chunk)) === 1;
     if (this.#streamMs !== undefined) spent.bytes += chunk.length + (isFirst ? ENVELOPE_BYTES : 0);
   }
 
