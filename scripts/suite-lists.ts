@@ -63,7 +63,8 @@ const usual = (project: string, elsewhere: readonly string[] = []): Tests => ({
 
 /** Projects whose nodes share their build processes. In the others, such as `unit`, `crash` and `install`, each node starts its own. */
 export const SHARING_BUILDS: ReadonlySet<string> = new Set([
-  ...["access", "agents", "cluster-cases", "history", "integration", "python", "releases", "web"],
+  ...["access", "agents", "cluster-cases", "history", "integration", "model", "python", "releases"],
+  ...["upgrade", "web"],
 ]);
 
 /** The seed of the long runs. The summary has it with each command that fails. */
