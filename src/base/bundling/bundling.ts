@@ -3,7 +3,7 @@
  * upload source files. The node then puts the agent runtime before the bundle.
  */
 import { existsSync } from "node:fs";
-import { readFile } from "node:fs/promises";
+import { readFile, realpath } from "node:fs/promises";
 import { dirname, posix } from "node:path";
 import type { BuildFailure, BuildOptions, Message, Plugin } from "esbuild";
 import { listingEnums } from "./enum-members.ts";
@@ -83,10 +83,12 @@ const WITHOUT_AWAIT = { "async-await": false, "async-generator": false, "for-awa
  * BuildFailure if the sources have errors.
  */
 export async function bundleAgent(
-  folder: string,
+  path: string,
   entry: string,
   options: AgentOptions = {},
 ): Promise<Bundle> {
+  // The bundler follows links to files. Their paths in the source map would otherwise leave the folder, and name this machine's.
+  const folder = await realpath(path);
   const absent = new Set<string>();
   for (;;) {
     try {

@@ -1,5 +1,5 @@
 /** Bundles the files of a TypeScript or JavaScript agent into one program for QuickJS. */
-import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, realpath, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import type { BuildFailure, Message } from "esbuild";
@@ -49,7 +49,8 @@ async function bundleFiles(
   files: ReadonlyMap<string, string>,
   entry: string,
 ): Promise<string | readonly Finding[]> {
-  const folder = await mkdtemp(join(tmpdir(), "caxton-bundle-"));
+  // `onlyFilesIn` gets real paths, and the temporary folder of macOS is behind a link.
+  const folder = await mkdtemp(join(await realpath(tmpdir()), "caxton-bundle-"));
   try {
     // Adds a package.json. Without this file, the bundler would search for one in the folders above.
     for (const [path, text] of [["package.json", "{}"] as const, ...files]) {

@@ -1,7 +1,7 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { BUNDLE_MARK, RUNTIME_VARIABLE } from "../../../src/base/bundling/bundling.ts";
 import { compileTypeScript } from "../../../src/compile/languages/typescript.ts";
 
@@ -20,6 +20,18 @@ async function findingsOf(files: Record<string, string>): Promise<string> {
   const result = await bundle(files);
   return result.kind === "failed" ? JSON.stringify(result.findings) : "none";
 }
+
+test("a link on the way to the folder changes neither the program nor its source map", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "caxton-linked-"));
+  onTestFinished(() => {
+    vi.unstubAllEnvs();
+    rmSync(folder, { recursive: true });
+  });
+  const direct = await bundle({ "index.ts": HANDLER });
+  symlinkSync(tmpdir(), join(folder, "link"));
+  vi.stubEnv("TMPDIR", join(folder, "link"));
+  expect(await bundle({ "index.ts": HANDLER })).toEqual(direct);
+});
 
 describe("files of the server", () => {
   /** Beside the folder that sources are written to, as a file of the server may be. */
