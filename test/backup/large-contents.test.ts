@@ -10,7 +10,7 @@ import { digestOf, MIB, PASSER, seenBy } from "../support/large-contents.ts";
 import { startServerProcess } from "../support/server.ts";
 import { manifest } from "../support/wire.ts";
 import { archiveAt, caughtUp, testFolder } from "./archive-folder.ts";
-import { restore, startOffline } from "./restore-support.ts";
+import { restore, runStorage } from "./restore-support.ts";
 
 const POLL = { timeout: 60_000, interval: 250 };
 const CONTENT = randomBytes(2 * MIB);
@@ -79,7 +79,7 @@ test("a split keeps them, and so does a crash after their turns", async () => {
   await fill(old);
   await old.stop("SIGTERM");
   const sets = [ROOMY, "partitions.count=2", `storage.directory=${directory}`];
-  const split = await startOffline(["storage", "repartition", "--partitions", "8"], sets).finished;
+  const split = await runStorage(["repartition", "--partitions", "8"], sets);
   expect(split.code, split.output).toBe(0);
   const heir = await start(directory, ["partitions.count=8"]);
   await expectFilled(heir);

@@ -18,7 +18,7 @@ import { until } from "../support/until.ts";
 import { agentBuilder } from "../support/wasm-builder.ts";
 import { fixtureModule, manifest } from "../support/wire.ts";
 import { archiveAt, caughtUp, testFolder } from "./archive-folder.ts";
-import { restore, startOffline, toTime } from "./restore-support.ts";
+import { restore, runStorage, toTime } from "./restore-support.ts";
 
 const POLL = { timeout: 60_000, interval: 100 };
 const KEYS = Array.from({ length: 24 }, (_, i) => `k${i}`);
@@ -81,10 +81,9 @@ function site(sets: readonly string[] = []) {
     const askAll = (text?: string) => Promise.all(KEYS.map((key) => ask(key, text)));
     return { server, client, stop, ask, askAll, deploy, deployAdder, caxton };
   };
-  const repartition = (from: number, to: number, flags: string[] = [], env = {}) => {
+  const repartition = (from: number, to: number, flags: string[] = [], env?: Record<string, string>) => {
     const own = [...optionsOf(from).sets, `storage.directory=${directory}`];
-    const args = ["storage", "repartition", "--partitions", String(to), ...flags];
-    return startOffline(args, own, env).finished;
+    return runStorage(["repartition", "--partitions", String(to), ...flags], own, env);
   };
   return { folder, directory, optionsOf, start, repartition };
 }
@@ -207,16 +206,16 @@ test.for(["embedded", "jetstream"])(
   { timeout: 300_000 },
   async (engine) => {
     const { start, repartition, optionsOf } = engine === "embedded" ? site() : await onNats();
-    let [count, node] = [2, await start(2)];
+    let [count, node] = [1, await start(1)];
     await node.deployAdder();
     await node.askAll("1");
     const points = [
       "planned:1",
       "decided:1",
-      "appending:3",
+      "appending:1",
       "after-record:2",
       "after-deletion:3",
-      "appending:1",
+      "appending:3",
     ];
     for (const [i, point] of points.entries()) {
       await node.stop("SIGTERM");
@@ -224,7 +223,7 @@ test.for(["embedded", "jetstream"])(
       expect(await repartition(count, 2 * count, [], env)).toEqual({ code: null, output: "" });
       const isDecided = i > 0;
       // Later points leave the same record and partition count, so their refusal would repeat this one.
-      if (i <= points.indexOf("appending:3")) {
+      if (i <= points.indexOf("appending:1")) {
         const refused = await runServerToItsEnd(optionsOf(isDecided ? count : 2 * count));
         expect(refused.stderr).toContain(
           `Set partitions.count to ${isDecided ? 2 * count : count}`,
@@ -357,8 +356,8 @@ test("with NATS, waiting sends and running nodes refuse it, and events keep thei
   let node = await start(2);
   await node.deploy({ publish: ["news"] });
   const elsewhere = [...optionsOf(2).sets, `storage.directory=${join(folder, "other")}`];
-  const args = ["storage", "repartition", "--partitions", "32"];
-  expect((await startOffline(args, elsewhere).finished).output).toContain(
+  const args = ["repartition", "--partitions", "32"];
+  expect((await runStorage(args, elsewhere)).output).toContain(
     "A node uses the storage",
   );
   await node.stop("SIGTERM");

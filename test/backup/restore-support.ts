@@ -1,6 +1,10 @@
 /** Runs the commands that work on stored data without a node. */
 import { type ChildProcess, spawn } from "node:child_process";
-import { withoutProgress } from "../support/command-line.ts";
+import type { Command } from "commander";
+import { endWithFailure } from "../../src/commands/program.ts";
+import { restoreCommand } from "../../src/commands/restore-command.ts";
+import { storageCommand } from "../../src/commands/storage-command.ts";
+import { Exit, runProgram, withoutProgress } from "../support/command-line.ts";
 import { ENCRYPTION_KEY, LAUNCHER } from "../support/server.ts";
 
 export interface Finished {
@@ -12,15 +16,21 @@ export interface Finished {
 /** The settings that `startServerProcess` gives to the storage. */
 const SETS = ["storage.sizeBytesMax=67108864", "partitions.count=4"];
 
+const ENV = { CAXTON_ENCRYPTION_KEY: ENCRYPTION_KEY };
+
+function withSets(args: readonly string[], sets: readonly string[]): string[] {
+  return [...args, ...[...SETS, ...sets].flatMap((set) => ["--set", set])];
+}
+
+/** Starts a command in its own process. */
 export function startOffline(
   args: readonly string[],
   sets: readonly string[] = [],
   env: Readonly<Record<string, string>> = {},
 ): { readonly child: ChildProcess; readonly finished: Promise<Finished> } {
-  const words = [...args, ...[...SETS, ...sets].flatMap((set) => ["--set", set])];
-  const child = spawn(LAUNCHER, words, {
+  const child = spawn(LAUNCHER, withSets(args, sets), {
     stdio: ["ignore", "pipe", "pipe"],
-    env: { ...process.env, CAXTON_ENCRYPTION_KEY: ENCRYPTION_KEY, ...env },
+    env: { ...process.env, ...ENV, ...env },
   });
   let output = "";
   for (const stream of [child.stdout, child.stderr]) {
@@ -32,9 +42,26 @@ export function startOffline(
   return { child, finished };
 }
 
-export function restore(...[args, ...rest]: Parameters<typeof startOffline>): Promise<Finished> {
-  return startOffline(["backup", "restore", ...args], ...rest).finished;
+/**
+ * Returns a function that runs the command in the process of the tests, which saves most of its time. With an environment,
+ * such as a fault point, it gets its own process. So must a command whose failure leaves a storage open that the test uses again.
+ */
+function offline(name: readonly string[], create: () => Command) {
+  return async (...[args, sets = [], env]: Parameters<typeof startOffline>): Promise<Finished> => {
+    if (env !== undefined) return startOffline([...name, ...args], sets, env).finished;
+    const main = () =>
+      create()
+        .parseAsync(withSets(args, sets), { from: "user" })
+        .catch((error: unknown) => {
+          if (!(error instanceof Exit)) endWithFailure(error);
+        });
+    const { code, stdout, stderr } = await runProgram(main, ENV);
+    return { code, output: stdout + stderr };
+  };
 }
+
+export const restore = offline(["backup", "restore"], restoreCommand);
+export const runStorage = offline(["storage"], storageCommand);
 
 export function toTime(ms: number): string[] {
   return ["--to-time", new Date(ms).toISOString()];

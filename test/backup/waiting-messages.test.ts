@@ -12,7 +12,7 @@ import { startServerProcess } from "../support/server.ts";
 import { until } from "../support/until.ts";
 import { manifest, Wire } from "../support/wire.ts";
 import { archiveAt, caughtUp, newestReader, testFolder } from "./archive-folder.ts";
-import { restore, startOffline, toTime } from "./restore-support.ts";
+import { restore, runStorage, toTime } from "./restore-support.ts";
 
 const POLL = { timeout: 60_000, interval: 250 };
 
@@ -65,12 +65,12 @@ async function site(cluster: string, more: readonly string[] = [], replicas: 1 |
       wire.askText(`default/${actor}`, text).catch(String);
     return { server, caxton, deploy, ask };
   };
-  const restoreFrom = (args: readonly string[], env = {}) =>
+  const restoreFrom = (args: readonly string[], env?: Record<string, string>) =>
     restore([...args, "--to", "jetstream", "--to-directory", directory!], sets, env);
   const copyTo = (target: string, ...args: string[]) => {
     const engines = ["--from", "jetstream", "--to", "embedded", "--to-directory", target];
     const own = [...sets, `storage.directory=${directory}`];
-    return startOffline(["storage", "copy", ...engines, ...args], own).finished;
+    return runStorage(["copy", ...engines, ...args], own);
   };
   return { archive: archive!, file: file!, jsm, connection, publish, start, restoreFrom, copyTo };
 }

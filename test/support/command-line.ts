@@ -12,22 +12,29 @@ export interface Outcome {
 }
 
 /** Ends a command where it would end its process. */
-class Exit extends Error {}
+export class Exit extends Error {}
 
 let previous: Promise<unknown> = Promise.resolve();
 
-/** Commands that are started together run one after the other. */
 export function runCommand(
   args: readonly string[],
   env: Readonly<Record<string, string>> = {},
 ): Promise<Outcome> {
-  const outcome = previous.then(() => run(args, env));
+  return runProgram(() => createProgram().parseAsync(args, { from: "user" }), env);
+}
+
+/** Programs that are started together run one after the other. */
+export function runProgram(
+  main: () => Promise<unknown>,
+  env: Readonly<Record<string, string>>,
+): Promise<Outcome> {
+  const outcome = previous.then(() => run(main, env));
   previous = outcome.catch(() => undefined);
   return outcome;
 }
 
 async function run(
-  args: readonly string[],
+  main: () => Promise<unknown>,
   env: Readonly<Record<string, string>>,
 ): Promise<Outcome> {
   const { env: ownEnv, exitCode } = process;
@@ -41,7 +48,7 @@ async function run(
   process.env = { ...ownEnv, ...env };
   process.exitCode = undefined;
   try {
-    await createProgram().parseAsync(args, { from: "user" });
+    await main();
   } catch (error) {
     if (!(error instanceof Exit)) throw error;
   } finally {
