@@ -42,9 +42,12 @@ export function startOffline(
   return { child, finished };
 }
 
+/** The environment for a restore that may fail while it writes. It then leaves its storage open until its process ends. */
+export const OWN_PROCESS = {};
+
 /**
- * Returns a function that runs the command in the process of the tests, which saves most of its time. With an environment,
- * such as a fault point, it gets its own process. So must a command whose failure leaves a storage open that the test uses again.
+ * Returns a function that runs the command in the process of the tests, which saves the start of another one. With an
+ * environment, such as a fault point, the command gets its own process.
  */
 function offline(name: readonly string[], create: () => Command) {
   return async (...[args, sets = [], env]: Parameters<typeof startOffline>): Promise<Finished> => {
