@@ -99,7 +99,7 @@ class RestoreDrill {
       wire.deployTypeScript(manifest("bank"), { "index.ts": BANK_SOURCE }),
     );
     // The span of the archive begins when each partition has a base.
-    while ((await restore(["--from", this.#archive, "--dry-run"])).code !== 0);
+    while ((await restore(["--from", this.#archive, "--dry-run"])).code !== 0) await sleep(200);
     const fromMs = Date.now();
     const load = Array.from({ length: clients }, (_, i) =>
       bank.run(clientOf(i), this.#random).catch((error: unknown) => {
