@@ -81,7 +81,12 @@ function site(sets: readonly string[] = []) {
     const askAll = (text?: string) => Promise.all(KEYS.map((key) => ask(key, text)));
     return { server, client, stop, ask, askAll, deploy, deployAdder, caxton };
   };
-  const repartition = (from: number, to: number, flags: string[] = [], env?: Record<string, string>) => {
+  const repartition = (
+    from: number,
+    to: number,
+    flags: string[] = [],
+    env?: Record<string, string>,
+  ) => {
     const own = [...optionsOf(from).sets, `storage.directory=${directory}`];
     return runStorage(["repartition", "--partitions", String(to), ...flags], own, env);
   };
@@ -357,9 +362,7 @@ test("with NATS, waiting sends and running nodes refuse it, and events keep thei
   await node.deploy({ publish: ["news"] });
   const elsewhere = [...optionsOf(2).sets, `storage.directory=${join(folder, "other")}`];
   const args = ["repartition", "--partitions", "32"];
-  expect((await runStorage(args, elsewhere)).output).toContain(
-    "A node uses the storage",
-  );
+  expect((await runStorage(args, elsewhere)).output).toContain("A node uses the storage");
   await node.stop("SIGTERM");
   for (const key of KEYS) await publish(key, "add waited");
   expect((await repartition(2, 32)).output).toContain("sends of NATS clients wait");
