@@ -35,21 +35,11 @@ export const fixture = (name: string): Buffer =>
   readFileSync(join(ROOT, "test/agents/fixtures", name, "agent.wasm"));
 
 /** Compiles the AssemblyScript agent of a folder of the repository. */
-export async function compileAgent(
-  folder: string,
-  edit = (text: string) => text,
-): Promise<Uint8Array> {
+export async function compileAgent(folder: string): Promise<Uint8Array> {
   const path = join(ROOT, folder);
   const sources = readdirSync(path).filter((name) => name.endsWith(".ts"));
-  const files = sources.map(
-    (name) => [name, edit(readFileSync(join(path, name), "utf8"))] as const,
-  );
+  const files = sources.map((name) => [name, readFileSync(join(path, name), "utf8")] as const);
   const result = await compileAssemblyScript(new Map(files));
   if (result.kind === "failed") throw new Error(JSON.stringify(result.findings, null, 2));
   return result.wasm;
-}
-
-/** The probe for servers below cluster version 9, which refuse a module that imports `destroy`. */
-export function probeWithoutDestroy(): Promise<Uint8Array> {
-  return compileAgent("test/agents/fixtures/probe", (text) => text.replaceAll("destroy();", "{}"));
 }

@@ -5,9 +5,9 @@ import { connect } from "@nats-io/transport-node";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { MIB } from "../../src/base/quantities/units.ts";
 import type { NodeStatus } from "../../src/gen/caxton/v1/node.ts";
-import { probeWithoutDestroy } from "../agents/modules.ts";
 import { AgentKernel } from "../support/agent-kernel.ts";
 import { type ServerOptions, type ServerProcess, startServerProcess } from "../support/server.ts";
+import { agentBuilder, call, i32, ModuleBuilder } from "../support/wasm-builder.ts";
 import { fixtureModule, manifest, refusal, Wire, type WireError } from "../support/wire.ts";
 import { startNats, startNode } from "./nats/node-process.ts";
 import { smallDisk } from "./nats/small-disk.ts";
@@ -212,18 +212,29 @@ test("refuses growth near the limit of the NATS account, and lets stored sends w
   expect((await statusOf(node)).storage!.totalBytesMax).toBe(0);
 });
 
+/** Each of its actors stores its 64 KiB of memory under three keys. Unlike the probe, it runs at any cluster version. */
+function hoarder(): Uint8Array {
+  const builder = new ModuleBuilder();
+  const put = builder.importFunction("caxton", "state_put", ["i32", "i32", "i32", "i32"], []);
+  const puts = [1, 2, 3].flatMap((keyBytes) => [
+    ...[0, keyBytes, 0, 65_536].flatMap(i32),
+    ...call(put),
+  ]);
+  return agentBuilder([...puts, ...i32(0)], builder).build();
+}
+
 test("refuses new actors when memory is nearly full, until actors are deleted", async () => {
   const bytesMax = 384 * MIB;
   // No actor sleeps at this cluster version.
   const node = await start({
     sets: [`limits.memoryBytesMax=${bytesMax}`, "storage.sizeBytesMax=1Gi", "cluster.versionMax=7"],
   });
-  const module = await probeWithoutDestroy();
-  for (const name of ["probe", "large"]) await node.wire.deploy(manifest(name), module);
-  await ask(node, ONE, "put small abc");
+  await node.wire.deploy(manifest("adder"), fixtureModule("adder"));
+  await node.wire.deploy(manifest("large"), hoarder());
+  await ask(node, "default/adder/one", "1");
   let actors = 0;
   const create = (): Promise<string> =>
-    node.wire.askText(`default/large/${actors++}`, LARGE).catch(String);
+    node.wire.askText(`default/large/${actors++}`, "").catch(String);
   while ((await metricsOf(node))["memory_bytes"]! < 0.85 * bytesMax)
     for (let i = 0; i < 5; i++) await create();
   // Faster growth could fill the memory before the node has seen that it stays scarce.
@@ -235,9 +246,9 @@ test("refuses new actors when memory is nearly full, until actors are deleted", 
   await expect
     .poll(async () => (await create(), metricsOf(node)), slowly)
     .toMatchObject({ growth_refused: 1, memory_scarce: 1, memory_full: 0 });
-  await expect.poll(() => ask(node, ONE, "put more a"), SOON).toBe("ok");
+  await expect.poll(() => ask(node, "default/adder/one", "1"), SOON).toBe("2 2");
 
   const { agents } = node.wire;
   await node.wire.call(agents.deleteAgent.bind(agents), { namespace: "default", name: "large" });
-  await expect.poll(() => ask(node, "default/probe/new", "put more a"), SOON).toBe("ok");
+  await expect.poll(() => ask(node, "default/adder/new", "1"), SOON).toBe("1 1");
 }, 600_000);
