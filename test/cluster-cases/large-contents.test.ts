@@ -8,12 +8,12 @@ import { actorsOf, clientOf, REPEATING, spreadOver } from "./clients.ts";
 
 const IDS = ["a", "b", "c"];
 const SETS = ["storage.sizeBytesMax=4294967296", "limits.memoryBytesMax=6442450944"];
-/** The asks move 384 MiB through the replicas of the log, which takes minutes on two busy cores. */
+/** The asks move 288 MiB through the replicas of the log, which takes minutes on two busy cores. */
 const timeoutMs = 480_000;
 
-/** Makes three contents of this size. Each enters at node a, and has an actor on b and one on c. */
-async function start(bytes: number) {
-  const contents = Array.from({ length: 3 }, () => randomBytes(bytes));
+/** Makes contents of these sizes in MiB. Each enters at node a, and has an actor on b and one on c. */
+async function start(...sizes: number[]) {
+  const contents = sizes.map((size) => randomBytes(size * MIB));
   const cluster = await TestCluster.start(IDS, SETS);
   onTestFinished(() => cluster.dispose());
   // Each content has its own agent, because an agent holds only two of them in a partition.
@@ -35,7 +35,7 @@ test(
   { timeout: timeoutMs },
   async () => {
     // Together the contents exceed the 64 MB that NATS holds for a connection.
-    const { cluster, trips } = await start(32 * MIB);
+    const { cluster, trips } = await start(32, 20, 20);
     const client = clientOf(cluster.node("a"), REPEATING);
     const passed = trips.map(async ({ content, first, second }) => {
       const reply = await client.ask(first, content, {
@@ -57,7 +57,7 @@ test.for(["b", "c"])(
   { timeout: timeoutMs },
   async (killed) => {
     // Each content is logged and forwarded in many parts, so the kill comes between them.
-    const { cluster, trips } = await start(8 * MIB);
+    const { cluster, trips } = await start(8, 8, 8);
     const client = clientOf(cluster.node("a"), REPEATING);
     const sent = trips.map(({ content, first, second }) =>
       client.send(first, content, { headers: { do: "send", to: second }, timeoutMs }),
