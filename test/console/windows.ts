@@ -37,7 +37,8 @@ export function card(page: Page, name: string): Locator {
 }
 
 export function textOf(locator: Locator) {
-  return expect.poll(async () => (await locator.allInnerTexts()).join("\n"));
+  // Each look takes CPU time from the browser.
+  return expect.poll(async () => (await locator.allInnerTexts()).join("\n"), { interval: 100 });
 }
 
 /** Confirms the dialog of an action with the keyboard. Resolves with the command that it has shown. */
