@@ -58,6 +58,21 @@ afterAll(async () => {
   await node.stop();
 });
 
+// Comes first, because the trace reads the whole log, which the other tests fill.
+test("the history replays their turns, and a trace has their size", async () => {
+  await ask("past", SOME, { do: "ask", to: at("past-other") }, "traced");
+  const trace = await node.client.messages.traceMessage(
+    {
+      messageId: "traced",
+      timeoutMs: 120_000,
+    },
+    { timeoutMs: 120_000 },
+  );
+  const sizes = trace.events.filter(({ message }) => message).map((event) => event.contentBytes);
+  expect(sizes).toEqual(Array.from({ length: 4 }, () => SOME.length));
+  expect(await caxton("actor", "eval", at("past"), "seen")).toContain(digestOf(SOME));
+});
+
 describe("32 MiB pass", { timeout: 120_000 }, () => {
   test("from a client through two actors and back", async () => {
     const reply = await ask("first", LARGEST, { do: "ask", to: at("second") });
@@ -149,20 +164,6 @@ test("a subscriber gets them whole and in order, also when it resumes", async ()
   expect(live.map(({ digest }) => digest)).toEqual(["before", SOME, "after"].map(digestOf));
   const resumed = await digests(live[0]!.resumeToken, () => Promise.resolve());
   expect(resumed.map(({ digest }) => digest)).toEqual([SOME, "after"].map(digestOf));
-});
-
-test("the history replays their turns, and a trace has their size", async () => {
-  await ask("past", SOME, { do: "ask", to: at("past-other") }, "traced");
-  const trace = await node.client.messages.traceMessage(
-    {
-      messageId: "traced",
-      timeoutMs: 120_000,
-    },
-    { timeoutMs: 120_000 },
-  );
-  const sizes = trace.events.filter(({ message }) => message).map((event) => event.contentBytes);
-  expect(sizes).toEqual(Array.from({ length: 4 }, () => SOME.length));
-  expect(await caxton("actor", "eval", at("past"), "seen")).toContain(digestOf(SOME));
 });
 
 test("keeps the limits that a manifest sets", async () => {

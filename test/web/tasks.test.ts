@@ -55,6 +55,52 @@ beforeAll(async () => {
 
 afterAll(() => node.stop());
 
+// These two come first, because their restarts would have to read the large contents of the other tests.
+test("an ephemeral actor's tasks have new keys after a restart, and those from its durable time don't run again", async () => {
+  const brief = await otherAgent("brief");
+  await brief.send({ queue: "once", attemptsMax: 1 });
+  await until(async () => (await tasksIn("once")).length === 1);
+  await brief.deploy({ durability: "ephemeral" });
+  const once = brief.serve("once", () => "", {}, ownClient());
+  const { attempts } = brief.serve("brief", () => "done", {}, ownClient());
+  await until(async () => (await tasksIn("once")).length === 0);
+  expect(await brief.run({ queue: "brief" })).toMatchObject({ result: "done" });
+  await node.crash();
+  expect(await brief.run({ queue: "brief" })).toMatchObject({ result: "done" });
+  expect(attempts[0]!.idempotencyKey).not.toBe(attempts[1]!.idempotencyKey);
+  expect([await tasksIn("once"), once.attempts.length]).toEqual([[], 1]);
+});
+
+test("a copy of the data gives new tasks and HTTP calls other keys than the original has used", async () => {
+  const jobs = new Jobs(node, "typescript");
+  await jobs.server.start();
+  onTestFinished(() => jobs.server.stop());
+  await jobs.deploy("job");
+  const keyOfNext = async () => {
+    const times = jobs.server.calls("hang/copied").length + 1;
+    const called = jobs.start("ignore copied");
+    const response = await jobs.server.called("hang/copied", times);
+    response.end();
+    await called;
+    const { server } = agent.serve("copied", ({ idempotencyKey }) => idempotencyKey);
+    const { result } = await agent.run({ queue: "copied" });
+    await server.stop();
+    return { task: result, call: response.req.headers["idempotency-key"] };
+  };
+  const { directory } = node.server;
+  const stop = () => (node.client.close(), node.server.kill("SIGTERM"));
+  await stop();
+  cpSync(directory, `${directory}-copy`, { recursive: true });
+  await node.start(directory);
+  const first = await keyOfNext();
+  await stop();
+  rmSync(directory, { recursive: true });
+  await node.start(`${directory}-copy`);
+  const second = await keyOfNext();
+  expect(second.task).not.toBe(first.task);
+  expect(second.call).not.toBe(first.call);
+});
+
 testTasks(node, agent);
 
 describe("a lease", () => {
@@ -485,21 +531,6 @@ describe("open tasks end with their actor's memory", () => {
   });
 });
 
-test("an ephemeral actor's tasks have new keys after a restart, and those from its durable time don't run again", async () => {
-  const brief = await otherAgent("brief");
-  await brief.send({ queue: "once", attemptsMax: 1 });
-  await until(async () => (await tasksIn("once")).length === 1);
-  await brief.deploy({ durability: "ephemeral" });
-  const once = brief.serve("once", () => "", {}, ownClient());
-  const { attempts } = brief.serve("brief", () => "done", {}, ownClient());
-  await until(async () => (await tasksIn("once")).length === 0);
-  expect(await brief.run({ queue: "brief" })).toMatchObject({ result: "done" });
-  await node.crash();
-  expect(await brief.run({ queue: "brief" })).toMatchObject({ result: "done" });
-  expect(attempts[0]!.idempotencyKey).not.toBe(attempts[1]!.idempotencyKey);
-  expect([await tasksIn("once"), once.attempts.length]).toEqual([[], 1]);
-});
-
 test("the dead letter at the end of a grace period names the compensation's task", async () => {
   const hasty = await otherAgent("hasty", { cancelGraceMs: 100 });
   await hasty.send({ queue: "charge", undo: "refund" });
@@ -511,36 +542,6 @@ test("the dead letter at the end of a grace period names the compensation's task
   await expect
     .poll(letters)
     .toMatchObject([{ reason: expect.stringContaining("Unfinished: a task in the queue refund") }]);
-});
-
-test("a copy of the data gives new tasks and HTTP calls other keys than the original has used", async () => {
-  const jobs = new Jobs(node, "typescript");
-  await jobs.server.start();
-  onTestFinished(() => jobs.server.stop());
-  await jobs.deploy("job");
-  const keyOfNext = async () => {
-    const times = jobs.server.calls("hang/copied").length + 1;
-    const called = jobs.start("ignore copied");
-    const response = await jobs.server.called("hang/copied", times);
-    response.end();
-    await called;
-    const { server } = agent.serve("copied", ({ idempotencyKey }) => idempotencyKey);
-    const { result } = await agent.run({ queue: "copied" });
-    await server.stop();
-    return { task: result, call: response.req.headers["idempotency-key"] };
-  };
-  const { directory } = node.server;
-  const stop = () => (node.client.close(), node.server.kill("SIGTERM"));
-  await stop();
-  cpSync(directory, `${directory}-copy`, { recursive: true });
-  await node.start(directory);
-  const first = await keyOfNext();
-  await stop();
-  rmSync(directory, { recursive: true });
-  await node.start(`${directory}-copy`);
-  const second = await keyOfNext();
-  expect(second.task).not.toBe(first.task);
-  expect(second.call).not.toBe(first.call);
 });
 
 describe("bad input", () => {
