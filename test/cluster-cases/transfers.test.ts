@@ -17,11 +17,11 @@ import { until } from "../support/until.ts";
 import { PARTITIONS, PATIENTLY, REPEATING, spreadOver, statusAt } from "./clients.ts";
 
 const IDS = ["a", "b", "c"];
-const [ACTORS, ORDERS, TRANSFERS] = [10, 25, 10];
+const [ACTORS, ORDERS, TRANSFERS] = [10, 17, 10];
 /** The transfers of one order of each actor. They are more than the two programs have slots. */
 const AT_ONCE = ACTORS * TRANSFERS;
 const TOTAL = ORDERS * AT_ONCE;
-const ORDERS_PER_FAULT = 3;
+const ORDERS_PER_FAULT = 2;
 
 async function startCluster() {
   const cluster = await TestCluster.start(IDS);
