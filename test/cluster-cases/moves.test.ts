@@ -49,35 +49,43 @@ const MOVES = [
 type Move = (steps?: { before?: () => void; meanwhile?: () => Promise<void> }) => Promise<void>;
 type Case = (name: string, move: Move) => Promise<void>;
 
-describe.each(MOVES)("over a $name of the owner", ({ name, away, back }) => {
-  /** Runs the cases over the same move, which begins when all of them have asked for it. */
-  async function overOneMove(...cases: Case[]): Promise<void> {
-    await spreadOver(through("a"), IDS);
-    const waiting: Parameters<Move>[0][] = [];
-    const allWait = Promise.withResolvers<undefined>();
-    const moved = allWait.promise.then(async () => {
-      for (const steps of waiting) steps?.before?.();
-      await away();
-      await spreadOver(through("a"), ["a", "b"]);
-      try {
-        for (const steps of waiting) await steps?.meanwhile?.();
-      } finally {
-        await back();
-        await spreadOver(through("a"), IDS);
-      }
-    });
-    const move: Move = (steps) => {
-      if (waiting.push(steps) === cases.length) allWait.resolve(undefined);
-      return moved;
-    };
-    await Promise.all(cases.map((each) => each(name, move)));
-  }
+/** Runs the cases over the same move, which begins when all of them have asked for it. */
+async function overOneMove(
+  { name, away, back }: (typeof MOVES)[number],
+  ...cases: Case[]
+): Promise<void> {
+  await spreadOver(through("a"), IDS);
+  const waiting: Parameters<Move>[0][] = [];
+  const allWait = Promise.withResolvers<undefined>();
+  const moved = allWait.promise.then(async () => {
+    for (const steps of waiting) steps?.before?.();
+    await away();
+    await spreadOver(through("a"), ["a", "b"]);
+    try {
+      for (const steps of waiting) await steps?.meanwhile?.();
+    } finally {
+      await back();
+      await spreadOver(through("a"), IDS);
+    }
+  });
+  const move: Move = (steps) => {
+    if (waiting.push(steps) === cases.length) allWait.resolve(undefined);
+    return moved;
+  };
+  await Promise.all(cases.map((each) => each(name, move)));
+}
 
+// These come first, because a trace searches the logs, which the other tests fill.
+describe.each(MOVES)("over a $name of the owner", (kind) => {
   test("a trace has the steps before and after the move, and a suspended agent stays suspended, through every node", () =>
-    overOneMove(traceHasAllSteps, agentStaysSuspended));
+    overOneMove(kind, traceHasAllSteps, agentStaysSuspended));
+});
+
+describe.each(MOVES)("over a $name of the owner", (kind) => {
+  const { name, away, back } = kind;
 
   test("subscribers, a client's stream and a NATS publisher have each message once and in order", () =>
-    overOneMove(subscribersGetAll, streamKeepsOrder, publisherKeepsOrder));
+    overOneMove(kind, subscribersGetAll, streamKeepsOrder, publisherKeepsOrder));
 
   test("a subscriber resumes in the middle of the move, although nothing more is sent", async () => {
     await spreadOver(through("a"), IDS);
