@@ -1,13 +1,14 @@
 #!/bin/sh
 # Prints the path of a Chromium for tests: CAXTON_CHROMIUM, or one on PATH. If the machine has none, unpacks the distribution's
-# packages into the folder of tools-folder.sh. Needs no root rights. Writes its progress to standard error.
+# packages of the headless shell, which opens a page in half the time, into the folder of tools-folder.sh.
+# Needs no root rights. Writes its progress to standard error.
 set -eu
 cd "$(dirname "$0")/.."
 # shellcheck source=/dev/null
 . scripts/debian-packages.sh
 
 { command -v "${CAXTON_CHROMIUM:-chromium}" || command -v google-chrome; } && exit
-cache=$(sh scripts/tools-folder.sh)/chromium
+cache=$(sh scripts/tools-folder.sh)/chromium-headless-shell
 
 find_cached() {
   command -v "$cache/chromium"
@@ -36,7 +37,7 @@ done
 apt_here apt-get update
 # This also downloads the libraries that the machine lacks.
 apt_here apt-get install --download-only --reinstall --no-install-recommends --yes \
-  -o Dir::State::status=/var/lib/dpkg/status chromium chromium-common fonts-dejavu-core
+  -o Dir::State::status=/var/lib/dpkg/status chromium-headless-shell chromium-common fonts-dejavu-core
 mkdir "$work/root"
 for package in "$work"/cache/archives/*.deb; do
   dpkg-deb -x "$package" "$work/root"
@@ -50,7 +51,7 @@ cat >"$work/root/chromium" <<'END'
 root=$(dirname "$0")
 LD_LIBRARY_PATH=$(printf '%s:' "$root"/usr/lib/*-linux-* "$root"/usr/lib/*-linux-*/pulseaudio "$root"/lib/*-linux-*)$root/usr/lib/chromium
 export LD_LIBRARY_PATH FONTCONFIG_FILE="$root/fonts.conf"
-exec "$root/usr/lib/chromium/chromium" "$@"
+exec "$root/usr/lib/chromium/chromium-headless-shell" "$@"
 END
 chmod +x "$work/root/chromium"
 "$work/root/chromium" --version >&2
