@@ -78,7 +78,7 @@ const project = (
     isolate: options.isolate ?? true,
     setupFiles: ["test/support/after-each-file.ts"],
     // A wait ends when it is so; on a busy machine the usual second is no sign that it won't be.
-    expect: { poll: { timeout: 30_000, interval: 20 } },
+    expect: { poll: { timeout: 30_000, interval: 50 } },
     environment: "node" as const,
     // Worker threads refuse the flag that allows many WebAssembly memories.
     pool: "forks" as const,
