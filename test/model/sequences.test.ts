@@ -4,8 +4,6 @@ import { ROOM } from "./agent.ts";
 import type { Operation } from "./operations.ts";
 import { failureOf } from "./run.ts";
 
-const RESTORED_TASK: Operation = { kind: "task", key: "b", during: { kind: "restore" } };
-
 const ALL: Operation[] = [
   { kind: "large", isSet: true },
   { kind: "batch", keys: ["b", "c", "b"], via: "a" },
@@ -53,15 +51,13 @@ const ALL: Operation[] = [
   { kind: "ask", key: "c" },
   { kind: "revert", key: "c", back: 0 },
   { kind: "expire" },
-  RESTORED_TASK,
+  { kind: "task", key: "b", during: { kind: "restore" } },
   { kind: "delete", key: "a" },
   { kind: "delete", key: ROOM },
 ];
 
 test.for([1, 3])("each operation, on %i nodes", async (nodes) => {
-  // A cluster is restored only once, because each restore starts all its nodes.
-  const operations = ALL.filter((operation) => nodes === 1 || operation !== RESTORED_TASK);
-  expect(await failureOf(operations, nodes)).toBeUndefined();
+  expect(await failureOf(ALL, nodes)).toBeUndefined();
 });
 
 test("a revert, a dry run and a restore leave a sleeping actor on its version", async () => {

@@ -47,7 +47,11 @@ const CASES = [
     engine: "embedded",
     signal: "SIGTERM" as const,
   })),
-  { commit: CLUSTER_VERSION_1, engine: "jetstream", signal: "SIGTERM" as const },
+  ...[CLUSTER_VERSION_1, PREVIOUS].map((commit) => ({
+    commit,
+    engine: "jetstream",
+    signal: "SIGTERM" as const,
+  })),
   ...[OLDEST, PREVIOUS].map((commit) => ({
     commit,
     engine: "jetstream",

@@ -143,7 +143,8 @@ test("drains the leader, which then has no partitions and does not lead", async 
   const status = await statusAt(other);
   expect(status.partitions.filter(({ owner }) => owner === leader)).toEqual([]);
   // The drain does not wait for the election.
-  await expect.poll(async () => (await statusAt(other)).leader).not.toBe(leader);
+  const others = NODES.filter((id) => id !== leader);
+  await expect.poll(async () => (await statusAt(other)).leader).toBeOneOf(others);
   expect([await total("caxton_turns_total"), await total(handled)]).toEqual([turns, turns]);
   expect(await total('caxton_agent_actors{agent="default/probe"}')).toBe(8);
   // A node without partitions also knows what was deployed meanwhile.
