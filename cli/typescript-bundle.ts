@@ -1,5 +1,5 @@
 /** Bundles a TypeScript agent on the author's machine, where linked packages and workspaces are found. */
-import { existsSync } from "node:fs";
+import { existsSync, realpathSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import type { BuildFailure, Plugin } from "esbuild";
 import { bundleAgent, bundleFinding } from "../src/base/bundling/bundling.ts";
@@ -36,7 +36,7 @@ export async function bundleFolder(folder: string, entry: string): Promise<strin
   try {
     const plugins = isWatching() ? [WATCH_INPUTS] : [];
     const { text, files } = await bundleAgent(resolve(folder), entry, { plugins });
-    if (text.includes(REPLACEMENT)) refuseOtherEncodings(folder, files);
+    if (text.includes(REPLACEMENT)) refuseOtherEncodings(realpathSync(folder), files);
     return text;
   } catch (error) {
     const { errors } = error as Partial<BuildFailure>;

@@ -44,8 +44,10 @@ const INDEX = `
     words: async () => new Response(await new Response(ReadableStream.from(["hä", "12"])).text()),
     upload: () => fetch("http://a.test", { method: "POST", body: ReadableStream.from(["hä", "12"]), headers: [["cookie", "a=1"], ["cookie", "b=2"]] }),
     generated: () => new Response(words()),
-    reused: () => fetch("http://a.test", { method: "POST", body: refilled() }),
-    reusedBack: () => new Response(refilled()),
+    reused: () => fetch(new Request("http://a.test", { method: "POST", body: refilled() })),
+    reusedText: async () => new Response(await new Response(refilled()).text()),
+    reusedStream: () => fetch("http://a.test", { method: "POST", body: ReadableStream.from(refilled()) }),
+    reusedStreamBack: () => new Response(ReadableStream.from(refilled())),
     cheap: () => counted(0),
     expensive: () => counted(29),
     calls: async () => Response.json([(await fetch("http://a.test")).status, (await fetch("http://a.test")).status]),
@@ -189,20 +191,25 @@ test.each([
   ["/upload", /\r\ncookie: a=1; b=2\r\n.*\r\nhä12$/s],
   ["/generated", /^hä12$/],
   ["/reused", /\r\nABC$/],
-  ["/reusedBack", /^ABC$/],
+  ["/reusedText", /^ABC$/],
+  ["/reusedStream", /\r\nABC$/],
+  ["/reusedStreamBack", /^ABC$/],
 ])("%s sends each chunk as it was given, and strings as UTF-8", (path, sent) => {
   expect(textOf(call(new Running(code), path))).toMatch(sent);
 });
 
-test("a generator is a body also in a program without streams, and ends after a bad chunk", async () => {
-  const index = `let hasEnded = false;
-    async function* chunks(last) { try { yield "a"; yield last; } finally { hasEnded = true; } }
+test.each(["", 'import "node:async_hooks";'])(
+  "a generator is a body in a program that names no stream, and ends after a bad chunk: %s",
+  async (top) => {
+    const index = `${top} const ended = Promise.withResolvers();
+    async function* chunks(last) { try { yield "a"; yield last; } finally { ended.resolve(true); } }
     export default { async fetch() {
       const { name } = await new Response(chunks(1)).text().catch((error) => error);
-      return new Response(chunks(name + hasEnded));
+      return new Response(chunks(name + await ended.promise));
     } };`;
-  expect(textOf(call(new Running(await build(index)), "/"))).toBe("aTypeErrortrue");
-});
+    expect(textOf(call(new Running(await build(index)), "/"))).toBe("aTypeErrortrue");
+  },
+);
 
 test("sends a chunk that fills half of the memory", async () => {
   const index = `export default { fetch: () => new Response(ReadableStream.from([new Uint8Array(9 << 20)])) };`;

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { BUNDLE_MARK, RUNTIME_VARIABLE } from "../../../src/base/bundling/bundling.ts";
+import { BUNDLE_MARK, bundleAgent, RUNTIME_VARIABLE } from "../../../src/base/bundling/bundling.ts";
 import { compileTypeScript } from "../../../src/compile/languages/typescript.ts";
 
 const HANDLER = "export const onMessage = () => 1;\n";
@@ -29,6 +29,9 @@ test("a link on the way to the folder changes neither the program nor its source
   });
   const direct = await bundle({ "index.ts": HANDLER });
   symlinkSync(tmpdir(), join(folder, "link"));
+  writeFileSync(join(folder, "index.ts"), HANDLER);
+  const linked = join(folder, "link", basename(folder));
+  expect(await bundleAgent(linked, "index.ts")).toEqual(await bundleAgent(folder, "index.ts"));
   vi.stubEnv("TMPDIR", join(folder, "link"));
   expect(await bundle({ "index.ts": HANDLER })).toEqual(direct);
 });

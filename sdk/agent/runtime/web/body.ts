@@ -113,7 +113,7 @@ export class Body {
   }
 
   bytes(): Promise<Bytes> {
-    // The source of a stream, and a clone, may have its chunks too.
+    // Copies a stream's chunk, because its source or a clone may still hold it.
     return this.#read(this.#content !== undefined && "getReader" in this.#content ? joined : whole);
   }
 
@@ -202,12 +202,20 @@ export class Body {
   }
 }
 
-/** A program without the large code of streams can't get at a body's stream, so a reader is enough there. */
+/** Copies each chunk, as Node.js does, because a generator may refill its buffer. */
 function streamFrom(source: AsyncIterable<Bytes>): Stream {
-  if (typeof ReadableStream === "function") return ReadableStream.from(source);
   const steps = source[Symbol.asyncIterator]();
-  const reader = { read: async () => steps.next(), cancel: async () => steps.return?.() };
-  return { getReader: () => reader } as unknown as Stream;
+  return newStream({
+    async pull(controller) {
+      const step = await steps.next();
+      if (step.done === true) controller.close();
+      else
+        controller.enqueue(
+          step.value instanceof Uint8Array ? new Uint8Array(step.value) : step.value,
+        );
+    },
+    cancel: () => void Promise.resolve(steps.return?.()).catch(() => undefined),
+  });
 }
 
 async function collected(source: Iterable<Bytes> | AsyncIterable<Bytes>): Promise<Bytes[]> {

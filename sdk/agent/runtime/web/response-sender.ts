@@ -112,6 +112,8 @@ class ResponseSender {
   /** Ends the wait for the body. It is called only during a read, which may never end. */
   #wake: (() => void) | undefined;
   #isReading = false;
+  /** True for a stream, whose source may reuse its buffer. */
+  #copiesChunks = false;
 
   constructor(handler: Handler, head: Head) {
     this.#handler = handler;
@@ -130,6 +132,7 @@ class ResponseSender {
 
   async #stream(content: Uint8Array | ChunkReader): Promise<void> {
     const isBytes = content instanceof Uint8Array;
+    this.#copiesChunks = !isBytes;
     // A Response that a handler returns after its cancellation is its answer to that.
     if (this.#handler.cancellation === undefined)
       onCancel(this.#handler, (error) => this.#end({ error }));
@@ -206,8 +209,7 @@ class ResponseSender {
   }
 
   #add(chunk: Uint8Array): void {
-    // Keeps a copy, because the source may reuse its buffer.
-    const isFirst = this.#chunks.push(new Uint8Array(chunk)) === 1;
+    const isFirst = this.#chunks.push(this.#copiesChunks ? new Uint8Array(chunk) : chunk) === 1;
     if (this.#streamMs !== undefined) spent.bytes += chunk.length + (isFirst ? ENVELOPE_BYTES : 0);
   }
 

@@ -1,6 +1,6 @@
 /**
- * Changes to the code of QuickJS, whose module we get compiled. A deployment stores the changed module, so a replay never meets a later patch.
- * But a deployment that changes only limits runs its patches on earlier memory. So a patch must accept any memory that earlier code has left,
+ * Binary patches to the precompiled QuickJS module. A deployment stores the changed module, so a replay never meets a later patch.
+ * But a deployment that changes only limits runs the newly patched code on existing actors' memory. So a patch must accept any memory that earlier code has left,
  * and keep the numbers of the functions.
  *
  * Code is hexadecimal, with a space between instructions. `wasm-dis` shows each function under the number in its comment.
