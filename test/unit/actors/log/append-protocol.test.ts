@@ -256,8 +256,12 @@ describe("the appender", () => {
       ],
       unreachable,
     );
+    vi.useFakeTimers();
+    onTestFinished(() => void vi.useRealTimers());
     const appended = appender.appendGroup([posted]);
-    await expect.poll(() => away.reason, { interval: 1 }).toBeDefined();
+    await vi.advanceTimersByTimeAsync(0);
+    expect(away.reason).toBeDefined();
+    await vi.runAllTimersAsync();
     await appended;
     expect(appends).toHaveLength(2);
     expect(away.reason).toBeUndefined();
