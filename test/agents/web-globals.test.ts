@@ -80,6 +80,7 @@ const EXPRESSIONS = {
   http: [
     "[...new Headers([['B', ' 1 '], ['a', '2'], ['b', '3'], ['set-cookie', 'x'], ['set-cookie', 'y']])].join('|')",
     "new Headers({ 'a b': '1' })",
+    "(async () => { let ended = false; const reader = new Response((async function* () { try { yield Uint8Array.of(1); } finally { await 0; await 0; ended = true; } })()).body.getReader(); await reader.read(); await reader.cancel(); return ended; })()",
     "new Blob(['\\ufeffab']).text()",
     "(() => { const h = new Headers([['cookie', 'a=1'], ['Cookie', 'b=2']]); return [h.get('cookie'), ...h]; })()",
     "(async () => { const a = new Response('abc'); a.body; const b = a.clone(); (await a.bytes())[0] = 88; return b.text(); })()",

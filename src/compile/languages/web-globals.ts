@@ -50,7 +50,7 @@ export function webGlobalsOf(program: string): string[] {
   if (/\.body\b|[{,]\s*body\s*[,}]/.test(program)) words.add("ReadableStream");
   // The clone of a response that is still arriving reads from a stream too.
   if (words.has("fetch") && program.includes(".clone()")) words.add("ReadableStream");
-  // A body that is an async iterable becomes a stream. Compilers turn generators into code that names the symbol.
+  // A body that is an async iterable becomes a stream. Compilers turn generators into code that names `Symbol.asyncIterator`.
   const hasBodies = ["fetch", "Request", "Response"].some((name) => words.has(name));
   if (hasBodies && /\basync (function)?\*|\basyncIterator\b/.test(program))
     words.add("ReadableStream");

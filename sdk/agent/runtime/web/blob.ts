@@ -176,16 +176,18 @@ export function streamOf(bytes: Uint8Array): ReadableStream<Uint8Array> {
   });
 }
 
-/**
- * Creates a stream that asks its source for nothing before somebody reads. Throws if the program does not contain the name
- * ReadableStream or a member `body`, because only such programs include the large code of streams.
- */
+/** Creates a stream that asks its source for nothing before somebody reads. */
 export function newStream(source: StreamSource): ReadableStream<Uint8Array> {
+  return new (streamClass())(source, { highWaterMark: 0 });
+}
+
+/** Throws if the program lacks the large code of streams. src/compile/languages/web-globals.ts decides which programs get it. */
+export function streamClass(): typeof ReadableStream {
   const Stream = Reflect.get(globalThis, "ReadableStream") as typeof ReadableStream | undefined;
   if (Stream === undefined) {
     throw new TypeError("A program that reads streams has to name ReadableStream somewhere");
   }
-  return new Stream(source, { highWaterMark: 0 });
+  return Stream;
 }
 
 export function withoutBom(text: string): string {

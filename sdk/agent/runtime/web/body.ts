@@ -10,6 +10,7 @@ import {
   contentOf,
   joined,
   newStream,
+  streamClass,
   streamOf,
   withoutBom,
 } from "./blob.ts";
@@ -205,17 +206,15 @@ export class Body {
 /** Copies each chunk, as Node.js does, because a generator may refill its buffer. */
 function streamFrom(source: AsyncIterable<Bytes>): Stream {
   const steps = source[Symbol.asyncIterator]();
-  return newStream({
-    async pull(controller) {
-      const step = await steps.next();
-      if (step.done === true) controller.close();
-      else
-        controller.enqueue(
-          step.value instanceof Uint8Array ? new Uint8Array(step.value) : step.value,
-        );
-    },
-    cancel: () => void Promise.resolve(steps.return?.()).catch(() => undefined),
-  });
+  const copied = (step: IteratorResult<Bytes>): IteratorResult<Bytes> =>
+    step.done === true
+      ? step
+      : { value: step.value instanceof Uint8Array ? new Uint8Array(step.value) : step.value };
+  const copies: AsyncIterator<Bytes> = {
+    next: () => Promise.resolve(steps.next()).then(copied),
+    return: async (reason) => (await steps.return?.(reason)) ?? { done: true, value: undefined },
+  };
+  return streamClass().from({ [Symbol.asyncIterator]: () => copies });
 }
 
 async function collected(source: Iterable<Bytes> | AsyncIterable<Bytes>): Promise<Bytes[]> {
