@@ -211,6 +211,7 @@ function streamFrom(source: AsyncIterable<Bytes>): Stream {
       ? step
       : { value: step.value instanceof Uint8Array ? new Uint8Array(step.value) : step.value };
   const copies: AsyncIterator<Bytes> = {
+    // `then` restores the handler for which the code works. The runtime's own `await` would not.
     next: () => Promise.resolve(steps.next()).then(copied),
     return: async (reason) => (await steps.return?.(reason)) ?? { done: true, value: undefined },
   };
