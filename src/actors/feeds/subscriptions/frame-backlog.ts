@@ -1,5 +1,5 @@
 /**
- * Buffers the frames that are published while a subscriber reads the log. On a busy node, new frames arrive during every read,
+ * Buffers the frames that are published while a scan reads the log. On a busy node, new frames arrive during every read,
  * so a subscriber that only read the log would never catch up and become live.
  */
 import { Queue } from "../../../base/collections/queue.ts";

@@ -9,27 +9,20 @@
  */
 import { asBuffer } from "../../../base/bytes.ts";
 import type { Clock } from "../../../base/clock.ts";
-import { CaxtonError, ensureError, overloaded } from "../../../base/errors.ts";
+import { CaxtonError, ensureError } from "../../../base/errors.ts";
 import type { Log } from "../../../storage/index.ts";
-import { catchUp } from "./catch-up.ts";
-import { FrameBacklog } from "./frame-backlog.ts";
+import { CatchUps } from "./catch-up.ts";
+import { matches } from "./message-filter.ts";
 import type { TombstoneStore } from "../../log/tombstones.ts";
 import { decodeResumeToken, encodeResumeToken } from "./resume-token.ts";
 import { Subscribers } from "./subscribers.ts";
-import {
-  type LoggedEvent,
-  type LoggedSubscriber,
-  stubAt,
-  WholeMessages,
-} from "./whole-messages.ts";
+import { type LoggedEvent, stubAt, WholeMessages } from "./whole-messages.ts";
 import { partitionOfReceiver } from "../../message/address.ts";
 import { decodeMessage } from "../../message/envelope.ts";
-import type { MessageEvent, MessageFilter, MessageSubscriber } from "../../contract/watch.ts";
+import type { MessageFilter, MessageSubscriber } from "../../contract/watch.ts";
 import type { CommittedMessages } from "../../worker/from-worker.ts";
 import type { FrameWatcher, PartitionFrames } from "../../pool/calls/message-feed.ts";
 
-/** Limit on subscribers that read missed messages at the same time. Each keeps a few megabytes of every partition's log in memory, and a backlog. */
-const CATCHING_UP_MAX = 4;
 /**
  * A partition's first report of frames is late after this time. Its owner may have missed the request to report and, before the request was
  * resent, committed messages that subscribers should get. Must be less than the interval at which the request is resent.
@@ -58,7 +51,8 @@ export class Subscriptions implements FrameWatcher {
     addressesOf: ({ message }) => [message.receiver, message.sender],
     matches,
   });
-  private readonly catchingUp = new Map<LoggedSubscriber, FrameBacklog>();
+  private readonly catchingUp = new Set<WholeMessages>();
+  private readonly catchUps: CatchUps;
   /** For each partition, the number of the newest published frame. Empty while there is no subscriber. */
   private readonly frames = new Map<number, number>();
   /** The newest durable frames when the watch began. */
@@ -67,10 +61,16 @@ export class Subscriptions implements FrameWatcher {
   private durableAsOfWatch: ReturnType<SubscriptionPorts["durableAsOfNow"]>;
   private watchedSinceMs = 0;
   private unwatch: (() => void) | undefined;
-  private waiting: (() => void)[] = [];
+  private change: PromiseWithResolvers<void> | undefined;
 
   constructor(ports: SubscriptionPorts) {
     this.ports = ports;
+    this.catchUps = new CatchUps({
+      ...ports,
+      published: () => this.publishedFrames(),
+      changed: () => (this.change ??= Promise.withResolvers()).promise,
+      missed: (frames) => this.began(frames),
+    });
   }
 
   add(reader: MessageSubscriber, resumeToken?: string): () => void {
@@ -112,30 +112,12 @@ export class Subscriptions implements FrameWatcher {
     }
   }
 
-  private resume(subscriber: LoggedSubscriber, token: string): void {
-    const { log, partitions, incarnation, tombstones } = this.ports;
-    const cursor = decodeResumeToken(token, partitions, incarnation);
-    if (this.catchingUp.size >= CATCHING_UP_MAX) {
-      const why = `${CATCHING_UP_MAX} subscribers are catching up already.`;
-      throw overloaded(why);
-    }
-    const backlog = new FrameBacklog();
-    this.catchingUp.set(subscriber, backlog);
-    const caughtUp = catchUp(subscriber, cursor, {
-      log,
-      partitions,
-      tombstones,
-      backlog,
-      published: () => this.publishedFrames(),
-      changed: () => new Promise((resolve) => this.waiting.push(resolve)),
-      missed: (frames) => this.began(frames),
-      matches: (event) => matches(subscriber.filter, event),
-      tokenOf: (at) => encodeResumeToken(at, incarnation),
-      hasLeft: () => !this.catchingUp.has(subscriber),
-      join: () => {
-        this.catchingUp.delete(subscriber);
-        this.subscribers.add(subscriber);
-      },
+  private resume(subscriber: WholeMessages, token: string): void {
+    const cursor = decodeResumeToken(token, this.ports.partitions, this.ports.incarnation);
+    this.catchingUp.add(subscriber);
+    const caughtUp = this.catchUps.run(subscriber, cursor, () => {
+      this.catchingUp.delete(subscriber);
+      this.subscribers.add(subscriber);
     });
     caughtUp.catch((error: unknown) => {
       if (!this.catchingUp.delete(subscriber)) return;
@@ -160,7 +142,7 @@ export class Subscriptions implements FrameWatcher {
     if (frame <= before) return;
     if (frame > before + 1) this.subscribers.close(new CaxtonError("NOT_READY", GAP));
     else this.publishFrame(posted);
-    for (const backlog of this.catchingUp.values()) backlog.push(posted);
+    this.catchUps.published(posted);
     this.frames.set(partition, frame);
     this.wake();
     this.observeWhileWatched();
@@ -199,9 +181,8 @@ export class Subscriptions implements FrameWatcher {
 
   close(): void {
     this.subscribers.close(undefined);
-    for (const subscriber of this.catchingUp.keys()) subscriber.closed(undefined);
+    for (const subscriber of this.catchingUp) subscriber.closed(undefined);
     this.catchingUp.clear();
-    this.wake();
   }
 
   private publishedFrames(): number[] | undefined {
@@ -220,9 +201,10 @@ export class Subscriptions implements FrameWatcher {
   }
 
   private wake(): void {
-    const { waiting } = this;
-    this.waiting = [];
-    for (const resolve of waiting) resolve();
+    // During a takeover, each frame of another partition would wake all who catch up, in vain.
+    if (this.frames.size < this.ports.partitions) return;
+    this.change?.resolve();
+    this.change = undefined;
   }
 
   private observeWhileWatched(): void {
@@ -236,21 +218,4 @@ export class Subscriptions implements FrameWatcher {
     this.unwatch?.();
     this.unwatch = isWatched ? this.ports.watch(this) : undefined;
   }
-}
-
-function matches(filter: MessageFilter, { message }: Pick<MessageEvent, "message">): boolean {
-  const { address = "", performatives = [], conversationId, replies } = filter;
-  if (replies && (message.sender !== replies.actor || message.receiver !== replies.client)) {
-    return false;
-  }
-  const isAddressed =
-    address === "" || isUnder(message.receiver, address) || isUnder(message.sender, address);
-  const isPerformative = performatives.length === 0 || performatives.includes(message.performative);
-  const isConversation = conversationId === undefined || message.conversationId === conversationId;
-  return isAddressed && isPerformative && isConversation;
-}
-
-/** `default/counter/a` is under `default/counter`, but `default/counters/a` is not. */
-function isUnder(address: string, prefix: string): boolean {
-  return address === prefix || address.startsWith(prefix.endsWith("/") ? prefix : `${prefix}/`);
 }

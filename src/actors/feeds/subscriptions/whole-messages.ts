@@ -26,17 +26,11 @@ export function stubAt(bytes: Buffer, offset: number): Buffer | undefined {
   return Buffer.from(bytes.subarray(offset, offset + bytes.readUInt32LE(offset)));
 }
 
-/** Waits until the subscriber takes the event. Rejects with SUBSCRIBER_TOO_SLOW. */
-export async function deliverWhenRead<E>(
-  subscriber: Subscriber<MessageFilter, E>,
-  event: E,
-  hasLeft: () => boolean,
-): Promise<void> {
-  while (!hasLeft() && !subscriber.deliver(event)) {
-    const stalled = wait(STALL_MS_MAX, "stalled" as const, { ref: false });
-    if ((await Promise.race([subscriber.drained(), stalled])) === "stalled") {
-      throw new CaxtonError("SUBSCRIBER_TOO_SLOW");
-    }
+/** Waits until the subscriber's buffer is empty. Rejects with SUBSCRIBER_TOO_SLOW. */
+export async function untilDrained(subscriber: Pick<LoggedSubscriber, "drained">): Promise<void> {
+  const stalled = wait(STALL_MS_MAX, "stalled" as const, { ref: false });
+  if ((await Promise.race([subscriber.drained(), stalled])) === "stalled") {
+    throw new CaxtonError("SUBSCRIBER_TOO_SLOW");
   }
 }
 
@@ -89,14 +83,15 @@ export class WholeMessages implements LoggedSubscriber {
   }
 
   async #read(): Promise<void> {
-    const hasLeft = (): boolean => this.hasLeft;
     do {
       const event = this.#waiting.shift()!;
-      await deliverWhenRead(this.#subscriber, await this.#whole(event), hasLeft);
+      const whole = await this.#whole(event);
+      while (!this.hasLeft && !this.#subscriber.deliver(whole))
+        await untilDrained(this.#subscriber);
       this.#waitingBytes -= MESSAGE_BYTES + event.message.content.length;
       // A large message exceeds the subscriber's buffer, so the next one would find it full.
       if (event.stub !== undefined) await this.#sent();
-    } while (this.#waiting.length > 0 && !hasLeft());
+    } while (this.#waiting.length > 0 && !this.hasLeft);
     this.#reading = undefined;
   }
 

@@ -31,7 +31,9 @@ class Partitions {
   nowMs = 0;
   /** Set if some partitions have no owner when a watch begins. */
   members: Members | undefined;
-  duringScan: (() => unknown) | undefined;
+  duringScan: ((from: number) => unknown) | undefined;
+  /** The first frame that the logs still have. */
+  first = 1;
   readonly tombstones = new TombstoneStore({ records: recordsInMemory() });
   readonly subscriptions = new Subscriptions({
     clock: { ...systemClock, monotonicMs: () => this.nowMs },
@@ -53,8 +55,8 @@ class Partitions {
   });
 
   private async *scan(partition: number, from: number): AsyncGenerator<LogRecord> {
-    await this.duringScan?.();
-    yield* this.logs[partition]!.slice(from - 1);
+    await this.duringScan?.(from);
+    yield* this.logs[partition]!.slice(Math.max(from, this.first) - 1);
   }
 
   /** Appends a frame with messages of these ids to the log. Returns the function that publishes it. */
@@ -100,7 +102,10 @@ class Partitions {
   }
 
   /** `seen` collects what the subscriber gets until it leaves. */
-  subscribe(token?: string): { readonly seen: MessageEvent[]; leave(): void } {
+  subscribe(
+    token?: string,
+    own: Partial<MessageSubscriber> = {},
+  ): { readonly seen: MessageEvent[]; leave(): void } {
     const seen: MessageEvent[] = [];
     const subscriber: MessageSubscriber = {
       filter: {},
@@ -113,6 +118,7 @@ class Partitions {
       closed: (error) => {
         throw error ?? new Error("closed");
       },
+      ...own,
     };
     return { seen, leave: this.subscriptions.add(subscriber, token) };
   }
@@ -258,7 +264,7 @@ test("a subscription ends when an owner reports frames that it has missed", () =
   expect(() => partitions.subscriptions.began([[0, 1]])).toThrow("Messages were missed");
 });
 
-test("more subscribers than may catch up at once become live, although each read of the log sees new frames", async () => {
+test("subscribers become live, although each read of the log sees new frames", async () => {
   const partitions = new Partitions();
   const live = partitions.subscribe();
   for (const partition of [0, 1]) partitions.commit(partition, 10, [`first ${partition}`])();
@@ -328,4 +334,76 @@ test("frames that overflow the backlog of a catch-up are read from the log", asy
     partitions.commit(0, 30, ["last"])();
   });
   expect(ids).toEqual(["missed", ...many, "last"]);
+});
+
+test("subscribers that resume at once share their reads of the log", async () => {
+  const partitions = new Partitions();
+  const live = partitions.subscribe();
+  const tokens = Array.from({ length: 200 }, (_, n) => {
+    const token = partitions.subscriptions.resumeToken;
+    partitions.commit(n % 2, n, [`a${n}`, `b${n}`])();
+    return token;
+  });
+  let reads = 0;
+  partitions.duringScan = () => reads++;
+  const resumed = tokens.map((token) => partitions.subscribe(token));
+  partitions.commit(0, 1000, ["last"])();
+  for (const [n, { seen }] of resumed.entries()) {
+    await expect.poll(() => idsOf(seen), { interval: 1 }).toEqual(idsOf(live.seen).slice(2 * n));
+  }
+  expect(reads).toBe(2 * PARTITIONS);
+});
+
+test("a subscriber that has missed little does not wait for those that have missed much", async () => {
+  const partitions = new Partitions();
+  const old = partitions.subscriptions.resumeToken;
+  for (let n = 0; n < 300; n++) partitions.commit(0, n, [String(n)]);
+  const recent = partitions.subscriptions.resumeToken;
+  partitions.commit(0, 300, ["last"]);
+  const slowRead = Promise.withResolvers<undefined>();
+  partitions.duringScan = (from) => from === 1 && slowRead.promise;
+  const far = Array.from({ length: 10 }, () => partitions.subscribe(old));
+  const near = partitions.subscribe(recent);
+  await expect.poll(() => idsOf(near.seen)).toEqual(["last"]);
+  slowRead.resolve(undefined);
+  await expect.poll(() => far.map(({ seen }) => seen.length)).toEqual(Array(10).fill(301));
+});
+
+/** Returns logs in which the next subscribers share one scan, because another one has just begun its own. */
+function withRunningScan(ids: readonly (readonly string[])[]) {
+  const partitions = new Partitions();
+  const tokens = ids.map((frame, n) => {
+    const token = partitions.subscriptions.resumeToken;
+    partitions.commit(0, n, frame);
+    return token;
+  });
+  partitions.subscribe(tokens.at(-1));
+  return { partitions, tokens };
+}
+
+test("a subscriber that does not read holds up no other, and later gets the rest once", async () => {
+  const { partitions, tokens } = withRunningScan([["a", "b"], ["c"]]);
+  const [ids, reading] = [[] as string[], Promise.withResolvers<undefined>()];
+  let space = 1;
+  partitions.subscribe(tokens[0], {
+    deliver: ({ message }) => space-- > 0 && ids.push(message.id) > 0,
+    drained: () => reading.promise,
+  });
+  const quick = partitions.subscribe(tokens[0]);
+  await expect.poll(() => idsOf(quick.seen)).toEqual(["a", "b", "c"]);
+  expect(ids).toEqual(["a"]);
+  space = Infinity;
+  reading.resolve(undefined);
+  await expect.poll(() => ids).toEqual(["a", "b", "c"]);
+});
+
+test("a trimmed frame ends only the subscriptions that lack it", async () => {
+  const { partitions, tokens } = withRunningScan([["trimmed"], ["a"], ["b"]]);
+  partitions.first = 2;
+  const refused = Promise.withResolvers();
+  const lacking = partitions.subscribe(tokens[0], { closed: refused.resolve });
+  const whole = partitions.subscribe(tokens[1]);
+  await expect.poll(() => idsOf(whole.seen)).toEqual(["a", "b"]);
+  expect(lacking.seen).toEqual([]);
+  expect(await refused.promise).toMatchObject({ code: "RESUME_TOKEN_EXPIRED" });
 });
