@@ -245,6 +245,8 @@ export function createKernel(
         case "damaged":
           log.error({ reason: message.reason }, "found damaged data of sleeping actors");
           return node.reportDamage(message.reason);
+        case "final-counts":
+          return node.countClosed(message);
         case "logs":
           return agentLogs.append(message.lines);
         case "slow":

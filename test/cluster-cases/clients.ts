@@ -66,3 +66,8 @@ export async function addToAll(client: CaxtonClient, key: string, sum: number): 
   const replies = await Promise.all(actors.map((actor) => client.ask(actor, "1")));
   expect(replies.map(({ text }) => text)).toEqual(actors.map(() => `${sum} ${sum}`));
 }
+
+export async function metric({ server }: TestNode, name: string): Promise<number> {
+  const text = await (await fetch(`http://127.0.0.1:${server.httpPort}/metrics`)).text();
+  return Number(new RegExp(`^caxton_${RegExp.escape(name)} (\\S+)$`, "m").exec(text)![1]);
+}

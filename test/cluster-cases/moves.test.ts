@@ -4,11 +4,12 @@ import { jetstream } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import type { CaxtonClient } from "../../sdk/client-ts/index.ts";
+import { sum } from "../../src/base/collections/long-lists.ts";
 import { AgentStatus } from "../../src/gen/caxton/v1/agent.ts";
 import { TraceEventKind } from "../../src/gen/caxton/v1/message.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { fixtureModule, manifest } from "../support/wire.ts";
-import { actorsOf, addToAll, clientOf, spreadOver } from "./clients.ts";
+import { actorsOf, addToAll, clientOf, metric, spreadOver } from "./clients.ts";
 
 const IDS = ["a", "b", "c"];
 /** Messages of a NATS publisher that are not acknowledged yet, for each actor. */
@@ -77,8 +78,11 @@ async function overOneMove(
 
 // These come first, because a trace searches the logs, which the other tests fill.
 describe.each(MOVES)("over a $name of the owner", (kind) => {
+  // A kill resets the counters of its node.
+  const counted = kind.name === "drain" ? [metricsCountAllTurns] : [];
+
   test("a trace has the steps before and after the move, and a suspended agent stays suspended, through every node", () =>
-    overOneMove(kind, traceHasAllSteps, agentStaysSuspended));
+    overOneMove(kind, traceHasAllSteps, agentStaysSuspended, ...counted));
 });
 
 describe.each(MOVES)("over a $name of the owner", (kind) => {
@@ -214,6 +218,17 @@ async function traceHasAllSteps(name: string, move: Move): Promise<void> {
   await move({ meanwhile: () => askAround().then(() => expectTrace("b")) });
   await askAround();
   for (const id of IDS) await expectTrace(id);
+}
+
+async function metricsCountAllTurns(name: string, move: Move): Promise<void> {
+  const actors = actorsOf("sequence", `counted-${name}`);
+  const counter = 'agent_messages_handled_total{agent="default/sequence"}';
+  const handled = async (): Promise<number> =>
+    sum(await Promise.all(IDS.map((id) => metric(cluster.node(id), counter))));
+  const before = await handled();
+  for (const actor of actors) await through("a").ask(actor, "counted 1");
+  await move();
+  expect((await handled()) - before).toBe(actors.length);
 }
 
 async function agentStaysSuspended(name: string, move: Move): Promise<void> {

@@ -5,7 +5,7 @@ import { sum } from "../../src/base/collections/long-lists.ts";
 import { TestCluster, type TestNode } from "../support/cluster.ts";
 import { filesWith, hasErased, QUICK } from "../support/erasure.ts";
 import { fixtureModule, manifest } from "../support/wire.ts";
-import { clientOf, PATIENTLY, REPEATING, statusAt } from "./clients.ts";
+import { clientOf, metric, PATIENTLY, REPEATING, statusAt } from "./clients.ts";
 
 const IDS = ["a", "b", "c"];
 const ACTORS = Array.from({ length: 400 }, (_, i) => `default/probe/${i}`);
@@ -14,11 +14,6 @@ const SETS = [...QUICK, "retention.logMs=4000", "cluster.mode=active-passive"];
 const GONE = "default/probe/gone";
 /** The value is so small that its actor stays awake, and so in each checkpoint. */
 const valueOf = (address: string): string => address.padEnd(3000, "x");
-
-async function metric({ server }: TestNode, name: string): Promise<number> {
-  const text = await (await fetch(`http://127.0.0.1:${server.httpPort}/metrics`)).text();
-  return Number(new RegExp(`^caxton_${name} (\\S+)$`, "m").exec(text)![1]);
-}
 
 test(
   "a standby takes over after it has read past checkpoints, trimmed logs and an erasure",

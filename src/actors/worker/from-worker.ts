@@ -7,6 +7,8 @@ import type { AgentRefusal } from "../message/agent-refusal.ts";
 import type { Packed } from "./packed-bytes.ts";
 import { CaxtonError, ensureError, type ErrorCode } from "../../base/errors.ts";
 import type { Span } from "../../base/tracing/trace.ts";
+import type { NodeCounts } from "../contract/index.ts";
+import type { AgentShareInfo } from "../partition/query-protocol.ts";
 import type { SealedFrame } from "../partition/frames/frame-pipeline.ts";
 import type { LogEnd } from "../partition/state/outbox.ts";
 import type { RefetchRelays, RelayAcknowledged, RelayMessages } from "./worker-protocol.ts";
@@ -24,6 +26,7 @@ export type FromWorker =
   | { readonly kind: "opened"; readonly partition: number }
   /** Answer to `close`. The partition can now be recovered again, in this worker or in another process. */
   | { readonly kind: "closed"; readonly partition: number }
+  | FinalCounts
   | AppendGroup
   | ClientResults
   | StreamSettled
@@ -52,6 +55,14 @@ export type FromWorker =
   | { readonly kind: "spans"; readonly spans: readonly Span[] }
   | CommittedMessages
   | WorkerFailed;
+
+/** What a partition has counted since it was opened. Sent before `closed`, because no query can get it afterwards. */
+export interface FinalCounts {
+  readonly kind: "final-counts";
+  readonly partition: number;
+  readonly sinceOpened: NodeCounts;
+  readonly agents: readonly Pick<AgentShareInfo, "name" | "turnMetrics">[];
+}
 
 /** Answer to `log-end`, sent when the partition's state is in memory. */
 export interface PartitionRecovered extends LogEnd {

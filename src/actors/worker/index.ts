@@ -13,6 +13,7 @@
 export { EntryReplay, nextChunk, revisionOfEntry } from "./entry-replay.ts";
 export type {
   CommittedMessages,
+  FinalCounts,
   FromWorker,
   PostedFrame,
   PostedLogLine,

@@ -12,6 +12,8 @@ import type { PartitionRecovery } from "../partition/checkpoint/recovery.ts";
 import { onOwnClock } from "../partition/state/partition-clock.ts";
 import type { DeliveredTimes } from "../contract/ingress.ts";
 import type { GrowthRefusals } from "../partition/state/growth-refusals.ts";
+import type { PartitionProcessor } from "../partition/processor.ts";
+import type { FinalCounts } from "./from-worker.ts";
 import type { Post } from "./shard-output.ts";
 import type { WorkerStart } from "./worker-protocol.ts";
 import type { OpenPartition } from "./to-worker.ts";
@@ -125,13 +127,14 @@ export class PartitionPhases {
   }
 
   finishClosing(): void {
-    for (const [id, { processor }] of this.closing) {
+    for (const [id, { processor, phase }] of this.closing) {
       if (this.ports.replayer.isUsing(id)) continue;
       this.closing.delete(id);
       for (const actor of processor.state.actors.withSaved())
         this.ports.partitionPorts.executor.drop(actor);
       this.ports.partitionPorts.suspects.release(id);
       this.ports.partitionPorts.mailboxLevels.clear(id);
+      if (phase !== "recovered") this.ports.post(finalCountsOf(processor), []);
       this.ports.post({ kind: "closed", partition: id }, []);
     }
   }
@@ -147,4 +150,10 @@ export class PartitionPhases {
     const behind = [...processor.state.actors].filter((actor) => actor.turns.length > 0);
     this.ports.replayer.addBackground(partition, behind);
   }
+}
+
+function finalCountsOf({ id, counts, state }: PartitionProcessor): FinalCounts {
+  const shares = [...state.agents.values()];
+  const agents = shares.map(({ name, metrics }) => ({ name, turnMetrics: metrics?.values }));
+  return { kind: "final-counts", partition: id, sinceOpened: counts, agents };
 }

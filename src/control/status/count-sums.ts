@@ -19,4 +19,9 @@ export class CountSums {
     counts.forEach((count, i) => (this.sums[i]! += isSame ? count - last[i]! : count));
     this.#last.set(partition, counts);
   }
+
+  /** Called after the final counts of a partition, so that all its next counts are added, however high they are. */
+  closed(partition: number): void {
+    this.#last.delete(partition);
+  }
 }

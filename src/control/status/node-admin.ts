@@ -35,6 +35,7 @@ import {
   TURN_METRICS_LENGTH,
   turnCounts,
 } from "../../actors/partition/index.ts";
+import type { FinalCounts } from "../../actors/worker/index.ts";
 import { CountSums } from "./count-sums.ts";
 import { flagReports } from "../agents/flags/flag-report.ts";
 import { ProcessWatch } from "./process-watch.ts";
@@ -199,10 +200,8 @@ export class NodeAdmin implements NodeOperations {
     const read = async (partition: number): Promise<boolean> => {
       const shares = await this.ask({ kind: "agents", partition });
       for (const share of shares ?? []) {
-        const { name, turnMetrics } = share;
-        byAgent.set(name, [...(byAgent.get(name) ?? []), share]);
-        if (!this.turns.has(name)) this.turns.set(name, new CountSums(TURN_METRICS_LENGTH));
-        if (turnMetrics !== undefined) this.turns.get(name)!.add(partition, turnMetrics);
+        byAgent.getOrInsert(share.name, []).push(share);
+        this.countTurns(partition, share);
       }
       return shares !== undefined;
     };
@@ -229,6 +228,27 @@ export class NodeAdmin implements NodeOperations {
           flags: flagReports(shares),
         };
       });
+  }
+
+  countClosed({ partition, sinceOpened, agents }: FinalCounts): void {
+    this.count(partition, sinceOpened);
+    for (const share of agents) this.countTurns(partition, share);
+    for (const sums of [this.counts, ...this.turns.values()]) sums.closed(partition);
+  }
+
+  private count(partition: number, sinceOpened: NodeCounts): void {
+    this.counts.add(
+      partition,
+      Float64Array.from(COUNTED, (name) => sinceOpened[name]),
+    );
+  }
+
+  private countTurns(
+    partition: number,
+    { name, turnMetrics }: FinalCounts["agents"][number],
+  ): void {
+    const sums = this.turns.getOrInsertComputed(name, () => new CountSums(TURN_METRICS_LENGTH));
+    if (turnMetrics !== undefined) sums.add(partition, turnMetrics);
   }
 
   private notReadyReasons(partitions: readonly PartitionStatus[]): NotReadyReason[] {
@@ -265,8 +285,7 @@ export class NodeAdmin implements NodeOperations {
     const worker = this.ports.pool.workerOf(partition);
     const answer = await this.ask({ kind: "status", partition });
     if (answer === undefined) return { ...noCounts(partition), worker, ready: false };
-    const counts = Float64Array.from(COUNTED, (name) => answer.sinceOpened[name]);
-    this.counts.add(partition, counts);
+    this.count(partition, answer.sinceOpened);
     return { ...answer, worker, ready: true };
   }
 
@@ -279,8 +298,10 @@ export class NodeAdmin implements NodeOperations {
     if (health.failure !== undefined || !pool.isReady(query.partition) || isStuck) {
       return undefined;
     }
-    const answer = partitions.query<K>({ ...query, allowsStale: true }).catch(() => undefined);
-    return withTimeout(PARTITION_TIMEOUT_MS, answer);
+    const asked = partitions.query<K>({ ...query, allowsStale: true }).catch(() => undefined);
+    const answer = await withTimeout(PARTITION_TIMEOUT_MS, asked);
+    // The final counts of a partition that has closed meanwhile include those of the answer.
+    return pool.isReady(query.partition) ? answer : undefined;
   }
 }
 
