@@ -122,8 +122,11 @@ async function restore(
   const config = loadConfig(sources);
   if (directory !== undefined) checkRestoreTarget(directory);
   const note = rareNotes((text) => process.stderr.write(`${text}\n`));
+  using opened = new DisposableStack();
   const origin =
-    file === undefined ? await archiveOrigin(config, options, note) : await fileOrigin(file);
+    file === undefined
+      ? await archiveOrigin(config, options, note, opened)
+      : await fileOrigin(file);
   const read = { blob: 0, frame: 0, record: 0, bytes: 0, logBytes: 0 };
   const unwritten = new Map<string, Uint8Array>();
   let later: LaterChanges | undefined;
@@ -233,10 +236,12 @@ async function archiveOrigin(
   { backup, egress }: Config,
   { from, timeline, toTime, dropWaiting, acceptOldCopy }: RestoreOptions,
   note: (text: string) => void,
+  opened: DisposableStack,
 ): Promise<Origin> {
   const progress = (done: number, of: number): void =>
     note(`Searched ${done} of ${of} partitions for the cut`);
   const archive = await openArchive({ ...backup, egress, url: from!, retriesReads: true });
+  opened.defer(() => archive.close());
   const consent = { dropsWaiting: dropWaiting === true, acceptsOldCopy: acceptOldCopy === true };
   const wish = { timeline, toMs: toTime, ...consent, progress };
   const moment = await ArchiveRestore.open(archive, wish);

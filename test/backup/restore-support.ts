@@ -42,9 +42,6 @@ export function startOffline(
   return { child, finished };
 }
 
-/** The environment for a restore that may fail while it writes. It then leaves its storage open until its process ends. */
-export const OWN_PROCESS = {};
-
 /**
  * Returns a function that runs the command in the process of the tests, which saves the start of another one. With an
  * environment, such as a fault point, the command gets its own process.
@@ -64,6 +61,8 @@ function offline(name: readonly string[], create: () => Command) {
 }
 
 export const restore = offline(["backup", "restore"], restoreCommand);
+/** For a restore that may fail while it writes. It then leaves its storage open until its process ends. */
+export const restoreInOwnProcess: typeof restore = (args, sets) => restore(args, sets, {});
 export const runStorage = offline(["storage"], storageCommand);
 
 export function toTime(ms: number): string[] {

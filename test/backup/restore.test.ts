@@ -21,7 +21,7 @@ import { removeFolders, temporaryFolder } from "../integration/nats/support.ts";
 import { runServerToItsEnd, type ServerProcess, startServerProcess } from "../support/server.ts";
 import { until } from "../support/until.ts";
 import { bytes, fixtureModule, manifest, refusal, Wire } from "../support/wire.ts";
-import { OWN_PROCESS, restore, startOffline, toTime } from "./restore-support.ts";
+import { restore, restoreInOwnProcess, startOffline, toTime } from "./restore-support.ts";
 
 const ADDER = "default/adder/a";
 const folder = temporaryFolder();
@@ -176,7 +176,7 @@ test.each([
     const isLater = Number(/(\d{14})-\w+$/.exec(batch)![1]) > secondMs;
     if (isLater && runs.some(({ track }) => track !== RECORDS_TRACK)) spoil(join(copy, batch));
   }
-  const { output } = await restore(into("spoilt", "--from", copy), KEY, OWN_PROCESS);
+  const { output } = await restoreInOwnProcess(into("spoilt", "--from", copy), KEY);
   expect(output).toContain("ARCHIVE_DAMAGED");
   expect(output).toContain("can be restored is");
   const latest = /can be restored is (\S+Z)/.exec(output)![1]!;

@@ -12,7 +12,7 @@ import { startServerProcess } from "../support/server.ts";
 import { until } from "../support/until.ts";
 import { manifest, Wire } from "../support/wire.ts";
 import { archiveAt, caughtUp, newestReader, testFolder } from "./archive-folder.ts";
-import { OWN_PROCESS, restore, runStorage, toTime } from "./restore-support.ts";
+import { restore, restoreInOwnProcess, runStorage, toTime } from "./restore-support.ts";
 
 const POLL = { timeout: 60_000, interval: 250 };
 
@@ -207,7 +207,7 @@ test("a cluster's backups have the events from before the newest checkpoint that
 
   for (const origin of [[paused.file], ["--from", paused.archive]]) {
     const args = [...origin, "--to-directory", join(testFolder(), "data")];
-    const embedded = await restore(args, [], OWN_PROCESS);
+    const embedded = await restoreInOwnProcess(args);
     expect(embedded.output).toMatch(/as accepted \([12]\) would be lost[^]*INVALID_CONFIG/);
     const place = await site("restored", sets);
     expect(await place.restoreFrom([...origin, "--no-paused"])).toMatchObject({ code: 0 });
