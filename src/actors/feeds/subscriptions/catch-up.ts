@@ -15,26 +15,27 @@ import { untilDrained, type WholeMessages } from "./whole-messages.ts";
 
 /** How long to wait for this node to receive frames that a subscriber has already seen on another node. */
 const LAG_MS_MAX = 2000;
-/** Most frames that the subscribers in each lane are behind. The scan of a lane keeps a few megabytes of every partition's log in memory. */
-const LANE_FRAMES_MAX = [256, 1024, 4096, 16_384, 65_536, Infinity];
+/** Most frames that a subscriber in the first lane is behind. */
+const FIRST_LANE_FRAMES = 256;
+/** Each lane allows this many times the frames of the one before. Lanes are few, because each scan keeps megabytes of every partition's log in memory. */
+const LANE_FACTOR = 4;
 
 export interface CatchUpPorts extends ScanPorts {
-  /** Resolves when `published` has a new value. */
+  /** Resolves when `published` may have a new value, or a subscriber has left. */
   changed(): Promise<void>;
   /** Reports frames that are in the log, but whose notifications never reached this node. `published` includes them afterwards. */
   missed(frames: PartitionFrames): void;
 }
 
 interface Lane {
-  readonly framesMax: number;
-  readonly waiting: Reader[];
+  waiting: Reader[];
+  readonly scannedMs: Map<number, number>;
   scan?: SharedScan | undefined;
 }
 
 export class CatchUps {
   readonly #ports: CatchUpPorts;
-  readonly #lanes = LANE_FRAMES_MAX.map((framesMax): Lane => ({ framesMax, waiting: [] }));
-  readonly #scannedMs = new Map<number, number>();
+  readonly #lanes = new Map<number, Lane>();
 
   constructor(ports: CatchUpPorts) {
     this.#ports = ports;
@@ -62,20 +63,28 @@ export class CatchUps {
         join();
         return;
       }
-      const lane = this.#lanes.find(({ framesMax }) => behind <= framesMax)!;
       const reader: Reader = { subscriber, cursor, end: Promise.withResolvers() };
-      if (lane.waiting.push(reader) === 1 && lane.scan === undefined) void this.#serve(lane);
+      this.#enqueue(reader, behind);
       if ((await reader.end.promise) === "full") await untilDrained(subscriber);
     }
   }
 
   published(frame: CommittedMessages): void {
-    for (const { scan } of this.#lanes) scan?.backlog.push(frame);
+    for (const { scan } of this.#lanes.values()) scan?.backlog.push(frame);
+  }
+
+  #enqueue(reader: Reader, behind: number): void {
+    let framesMax = FIRST_LANE_FRAMES;
+    while (framesMax < behind) framesMax *= LANE_FACTOR;
+    const lane = this.#lanes.getOrInsert(framesMax, { waiting: [], scannedMs: new Map() });
+    // Clients that give up and connect again must not pile up during a long scan.
+    lane.waiting = [...lane.waiting.filter(({ subscriber }) => !subscriber.hasLeft), reader];
+    if (lane.scan === undefined) void this.#serve(lane);
   }
 
   async #serve(lane: Lane): Promise<void> {
     while (lane.waiting.length > 0) {
-      lane.scan = new SharedScan(lane.waiting.splice(0), this.#scannedMs, this.#ports);
+      lane.scan = new SharedScan(lane.waiting.splice(0), lane.scannedMs, this.#ports);
       await lane.scan.run();
     }
     lane.scan = undefined;

@@ -1,10 +1,14 @@
 /** Decides which messages a subscriber gets. */
 import type { MessageEvent, MessageFilter } from "../../contract/watch.ts";
+import type { Matching } from "./subscribers.ts";
 
-export function matches(
-  filter: MessageFilter,
-  { message }: Pick<MessageEvent, "message">,
-): boolean {
+export const MESSAGE_MATCHING: Matching<MessageFilter, Pick<MessageEvent, "message">> = {
+  prefixOf: ({ address = "", replies }) => replies?.actor ?? address.replace(/\/$/, ""),
+  addressesOf: ({ message }) => [message.receiver, message.sender],
+  matches,
+};
+
+function matches(filter: MessageFilter, { message }: Pick<MessageEvent, "message">): boolean {
   const { address = "", performatives = [], conversationId, replies } = filter;
   if (replies && (message.sender !== replies.actor || message.receiver !== replies.client)) {
     return false;

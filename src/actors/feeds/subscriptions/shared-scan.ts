@@ -4,6 +4,7 @@
  */
 import { setImmediate as yieldThread } from "node:timers/promises";
 import { asBuffer } from "../../../base/bytes.ts";
+import type { Clock } from "../../../base/clock.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import { minOf } from "../../../base/collections/long-lists.ts";
 import { withTimeout } from "../../../base/with-timeout.ts";
@@ -16,17 +17,23 @@ import { committedMessages } from "../../message/frame-messages.ts";
 import type { Message } from "../../message/message.ts";
 import { logPosition } from "../../partition/state/turn-index.ts";
 import { FrameBacklog } from "./frame-backlog.ts";
-import { matches } from "./message-filter.ts";
+import { MESSAGE_MATCHING } from "./message-filter.ts";
 import { encodeResumeToken, type LogCursor } from "./resume-token.ts";
+import { prefixesOf } from "./subscribers.ts";
 import { stubAt, type WholeMessages } from "./whole-messages.ts";
 
-/** How long a scan waits for a subscriber whose buffer is full, before it goes on without that subscriber. */
-const PATIENCE_MS = 100;
-/** Number of comparisons of a message with a filter after which other work on the thread may run. */
-const YIELD_COMPARISONS = 10_000;
+/** How long a scan waits for full buffers in all. Afterwards it goes on without each subscriber whose buffer is full. */
+const PATIENCE_MS = 1000;
+/** Number of frames and messages offered to subscribers after which other work on the thread may run. */
+const YIELD_OFFERS = 10_000;
+/** A scan ends after this many frames that only former readers needed. The next one begins where the others are. */
+const NEEDLESS_FRAMES_MAX = 64;
+/** Number of partly delivered frames that are read at once. */
+const READS_AT_ONCE = 16;
 
 export interface ScanPorts {
   readonly log: Log;
+  readonly clock: Clock;
   readonly partitions: number;
   readonly incarnation: number;
   readonly tombstones: TombstoneStore;
@@ -49,7 +56,15 @@ interface Frame {
   readonly previous: number;
   readonly isFromLog: boolean;
   readonly bytes: Buffer;
-  readonly messages: readonly { readonly offset: number; readonly message: Message }[];
+  /** The messages under each prefix of their addresses, so that a reader need not look at the others. */
+  readonly byPrefix: ReadonlyMap<string, readonly FoundMessage[]>;
+}
+
+interface FoundMessage {
+  /** Number of the frame's messages before this one. */
+  readonly index: number;
+  readonly offset: number;
+  readonly message: Message;
 }
 
 export class SharedScan {
@@ -57,9 +72,13 @@ export class SharedScan {
   readonly #readers: Set<Reader>;
   readonly #scannedMs: Map<number, number>;
   readonly #ports: ScanPorts;
-  #comparisons = 0;
+  #offers = 0;
+  #patienceMs = PATIENCE_MS;
 
-  /** `scannedMs` has the time of each partition's newest frame that any scan has read. */
+  /**
+   * `scannedMs` has the time of each partition's newest frame that this scan or an earlier one has read. A concurrent
+   * scan must not share it: that one may read frames which are newer than those in this backlog.
+   */
   constructor(readers: readonly Reader[], scannedMs: Map<number, number>, ports: ScanPorts) {
     this.#readers = new Set(readers);
     this.#scannedMs = scannedMs;
@@ -94,13 +113,17 @@ export class SharedScan {
       to: published[partition]!,
     });
     const groups = Map.groupBy(inFrames, (reader) => JSON.stringify(rangeOf(reader)));
-    for (const readers of groups.values()) {
-      for await (const scanned of scanInTimeOrder(this.#ports.log, [rangeOf(readers[0]!)])) {
-        await this.#deliver(this.#decode(scanned), readers);
-        break;
+    const unread = groups.values();
+    const read = async (): Promise<void> => {
+      for (const readers of unread) {
+        for await (const scanned of scanInTimeOrder(this.#ports.log, [rangeOf(readers[0]!)])) {
+          await this.#deliver(this.#decode(scanned), readers);
+          break;
+        }
+        for (const reader of readers) if (reader.cursor.messages > 0) this.#expire(reader);
       }
-      for (const reader of readers) if (reader.cursor.messages > 0) this.#expire(reader);
-    }
+    };
+    await Promise.all(Array.from({ length: READS_AT_ONCE }, read));
   }
 
   async #scan(published: readonly number[]): Promise<void> {
@@ -112,8 +135,14 @@ export class SharedScan {
       );
       return { partition, from: oldest + 1, to };
     });
+    let needless = 0;
     for await (const scanned of scanInTimeOrder(this.#ports.log, ranges)) {
-      await this.#deliver(this.#decode(scanned), this.#readers);
+      const { partition, frameNo } = scanned.header;
+      if (this.#readers.values().some(({ cursor }) => cursor.frames[partition]! < frameNo)) {
+        await this.#deliver(this.#decode(scanned), this.#readers);
+      } else if (++needless > NEEDLESS_FRAMES_MAX) {
+        for (const reader of this.#readers) this.#release(reader);
+      }
       if (this.#readers.size === 0) return;
     }
     for (const reader of this.#readers) {
@@ -126,41 +155,54 @@ export class SharedScan {
       const { partition, frame: frameNo } = posted;
       const bytes = asBuffer(posted.bytes);
       const timeMs = this.#scannedMs.get(partition) ?? 0;
-      const messages = decodeAll(bytes, posted.messages);
-      const frame = { partition, frameNo, timeMs, previous: frameNo - 1, bytes, messages };
+      const byPrefix = indexMessages(bytes, posted.messages);
+      const frame = { partition, frameNo, timeMs, previous: frameNo - 1, bytes, byPrefix };
       await this.#deliver({ ...frame, isFromLog: false }, this.#readers);
     }
   }
 
   #decode({ header: { partition, frameNo, timeMs }, frame, previous }: ScannedFrame): Frame {
     this.#scannedMs.set(partition, Math.max(timeMs, this.#scannedMs.get(partition) ?? 0));
-    const messages = decodeAll(frame, committedMessages(frame, partition, this.#ports.partitions));
-    return { partition, frameNo, timeMs, previous, isFromLog: true, bytes: frame, messages };
+    const byPrefix = indexMessages(
+      frame,
+      committedMessages(frame, partition, this.#ports.partitions),
+    );
+    return { partition, frameNo, timeMs, previous, isFromLog: true, bytes: frame, byPrefix };
   }
 
   async #deliver(frame: Frame, readers: Iterable<Reader>): Promise<void> {
-    const slow: Promise<void>[] = [];
-    for (const reader of readers) {
-      if (!this.#offer(frame, reader)) slow.push(this.#offerAgain(frame, reader));
-      this.#comparisons += 1 + frame.messages.length;
+    let full = [...readers];
+    while (full.length > 0) {
+      const offered = full;
+      full = [];
+      for (const reader of offered) {
+        if (!this.#offer(frame, reader)) full.push(reader);
+        if (++this.#offers < YIELD_OFFERS) continue;
+        this.#offers = 0;
+        await yieldThread();
+      }
+      if (full.length > 0) await this.#drain(full);
     }
-    if (slow.length > 0) await Promise.all(slow);
-    if (this.#comparisons < YIELD_COMPARISONS) return;
-    this.#comparisons = 0;
-    await yieldThread();
   }
 
-  async #offerAgain(frame: Frame, reader: Reader): Promise<void> {
-    do {
-      const drained = reader.subscriber.drained().then(() => true);
-      if (!(await withTimeout(PATIENCE_MS, drained))) this.#release(reader, "full");
-    } while (!this.#offer(frame, reader));
+  /** Waits until the buffers of the readers are empty. Releases those that take too long. */
+  async #drain(readers: readonly Reader[]): Promise<void> {
+    const { clock } = this.#ports;
+    const [full, sinceMs] = [new Set(readers), clock.monotonicMs()];
+    if (this.#patienceMs > 0) {
+      const drained = readers.map((each) =>
+        each.subscriber.drained().then(() => full.delete(each)),
+      );
+      await withTimeout(this.#patienceMs, Promise.all(drained));
+      this.#patienceMs -= clock.monotonicMs() - sinceMs;
+    }
+    for (const reader of full) this.#release(reader, "full");
   }
 
   /** Delivers the frame's matching messages after the cursor. Returns false if the subscriber's buffer is full. */
   #offer(frame: Frame, reader: Reader): boolean {
     const { subscriber, cursor } = reader;
-    const { partition, frameNo, bytes, messages, isFromLog } = frame;
+    const { partition, frameNo, bytes, isFromLog } = frame;
     if (subscriber.hasLeft) this.#release(reader);
     else if (frame.previous > cursor.frames[partition]!) {
       // The log may still have a frame that the backlog lacks.
@@ -168,9 +210,11 @@ export class SharedScan {
       else this.#release(reader);
     }
     if (!this.#readers.has(reader) || frameNo <= cursor.frames[partition]!) return true;
-    for (cursor.partition = partition; cursor.messages < messages.length; cursor.messages++) {
-      const { offset, message } = messages[cursor.messages]!;
-      if (!matches(subscriber.filter, { message })) continue;
+    cursor.partition = partition;
+    for (const found of frame.byPrefix.get(MESSAGE_MATCHING.prefixOf(subscriber.filter)) ?? []) {
+      const { index, offset, message } = found;
+      this.#offers++;
+      if (index < cursor.messages || !MESSAGE_MATCHING.matches(subscriber.filter, found)) continue;
       const position = logPosition(frameNo, isFromLog ? offset : 0);
       if (this.#ports.tombstones.known.hides(message, frame, position)) {
         if (isFromLog) continue;
@@ -178,11 +222,17 @@ export class SharedScan {
         this.#release(reader);
         return true;
       }
-      const after = { ...cursor, messages: cursor.messages + 1 };
+      const after = { ...cursor, messages: index + 1 };
       const resumeToken = encodeResumeToken(after, this.#ports.incarnation);
-      const stub = stubAt(bytes, offset);
-      if (!subscriber.deliver({ message, stub, partition, frame: frameNo, resumeToken }))
-        return false;
+      const event = {
+        message,
+        stub: stubAt(bytes, offset),
+        partition,
+        frame: frameNo,
+        resumeToken,
+      };
+      if (!subscriber.deliver(event)) return false;
+      cursor.messages = after.messages;
     }
     cursor.frames[partition] = frameNo;
     cursor.messages = 0;
@@ -198,9 +248,16 @@ export class SharedScan {
   }
 }
 
-function decodeAll(
+function indexMessages(
   bytes: Buffer,
-  found: readonly { readonly offset: number }[],
-): Frame["messages"] {
-  return found.map(({ offset }) => ({ offset, message: decodeMessage(bytes, offset) }));
+  messages: readonly { readonly offset: number }[],
+): Frame["byPrefix"] {
+  const byPrefix = new Map<string, FoundMessage[]>();
+  messages.forEach(({ offset }, index) => {
+    const found = { index, offset, message: decodeMessage(bytes, offset) };
+    for (const prefix of prefixesOf(MESSAGE_MATCHING.addressesOf(found))) {
+      byPrefix.getOrInsert(prefix, []).push(found);
+    }
+  });
+  return byPrefix;
 }

@@ -40,9 +40,7 @@ export class Subscribers<F, E> {
 
   publish(event: E): void {
     if (this.count === 0) return;
-    const prefixes = new Set([""]);
-    for (const address of this.matching.addressesOf(event)) addPrefixes(address, prefixes);
-    for (const prefix of prefixes) {
+    for (const prefix of prefixesOf(this.matching.addressesOf(event))) {
       for (const subscriber of this.byPrefix.get(prefix) ?? []) this.deliver(subscriber, event);
     }
   }
@@ -61,10 +59,14 @@ export class Subscribers<F, E> {
   }
 }
 
-/** Adds an address and all its parents. For `a/b/c` it adds `a`, `a/b` and `a/b/c`. */
-function addPrefixes(address: string, prefixes: Set<string>): void {
-  for (let end = address.indexOf("/"); end >= 0; end = address.indexOf("/", end + 1)) {
-    prefixes.add(address.slice(0, end));
+/** Returns "", the addresses and all their parents. The parents of `a/b/c` are `a` and `a/b`. */
+export function prefixesOf(addresses: readonly string[]): Set<string> {
+  const prefixes = new Set([""]);
+  for (const address of addresses) {
+    for (let end = address.indexOf("/"); end >= 0; end = address.indexOf("/", end + 1)) {
+      prefixes.add(address.slice(0, end));
+    }
+    prefixes.add(address);
   }
-  prefixes.add(address);
+  return prefixes;
 }

@@ -12,7 +12,7 @@ import type { Clock } from "../../../base/clock.ts";
 import { CaxtonError, ensureError } from "../../../base/errors.ts";
 import type { Log } from "../../../storage/index.ts";
 import { CatchUps } from "./catch-up.ts";
-import { matches } from "./message-filter.ts";
+import { MESSAGE_MATCHING } from "./message-filter.ts";
 import type { TombstoneStore } from "../../log/tombstones.ts";
 import { decodeResumeToken, encodeResumeToken } from "./resume-token.ts";
 import { Subscribers } from "./subscribers.ts";
@@ -46,11 +46,7 @@ export interface SubscriptionPorts {
 
 export class Subscriptions implements FrameWatcher {
   private readonly ports: SubscriptionPorts;
-  private readonly subscribers = new Subscribers<MessageFilter, LoggedEvent>({
-    prefixOf: ({ address = "", replies }) => replies?.actor ?? address.replace(/\/$/, ""),
-    addressesOf: ({ message }) => [message.receiver, message.sender],
-    matches,
-  });
+  private readonly subscribers = new Subscribers<MessageFilter, LoggedEvent>(MESSAGE_MATCHING);
   private readonly catchingUp = new Set<WholeMessages>();
   private readonly catchUps: CatchUps;
   /** For each partition, the number of the newest published frame. Empty while there is no subscriber. */
@@ -77,7 +73,7 @@ export class Subscriptions implements FrameWatcher {
     const leave = (): void => {
       subscriber.hasLeft = true;
       this.subscribers.remove(subscriber);
-      this.catchingUp.delete(subscriber);
+      if (this.catchingUp.delete(subscriber)) this.wake();
       this.observeWhileWatched();
     };
     const subscriber = new WholeMessages(reader, this.ports.log, leave);
@@ -144,7 +140,8 @@ export class Subscriptions implements FrameWatcher {
     else this.publishFrame(posted);
     this.catchUps.published(posted);
     this.frames.set(partition, frame);
-    this.wake();
+    // During a takeover, each frame of another partition would wake all who catch up, in vain.
+    if (this.frames.size === this.ports.partitions) this.wake();
     this.observeWhileWatched();
   }
 
@@ -183,6 +180,7 @@ export class Subscriptions implements FrameWatcher {
     this.subscribers.close(undefined);
     for (const subscriber of this.catchingUp) subscriber.closed(undefined);
     this.catchingUp.clear();
+    this.wake();
   }
 
   private publishedFrames(): number[] | undefined {
@@ -201,8 +199,6 @@ export class Subscriptions implements FrameWatcher {
   }
 
   private wake(): void {
-    // During a takeover, each frame of another partition would wake all who catch up, in vain.
-    if (this.frames.size < this.ports.partitions) return;
     this.change?.resolve();
     this.change = undefined;
   }
