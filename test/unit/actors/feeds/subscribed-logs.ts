@@ -8,7 +8,7 @@ import { FLAG_CLIENT } from "../../../../src/actors/message/envelope-codes.ts";
 import { encodeEnvelope } from "../../../../src/actors/message/envelope.ts";
 import type { PartitionFrames } from "../../../../src/actors/pool/calls/message-feed.ts";
 import { systemClock } from "../../../../src/base/clock.ts";
-import { type Members } from "../../../../src/cluster/membership/members.ts";
+import type { Members } from "../../../../src/cluster/membership/members.ts";
 import { FrameWriter } from "../../../../src/storage/frame-codec.ts";
 import type { Log, LogRecord } from "../../../../src/storage/index.ts";
 
