@@ -254,6 +254,7 @@ export function testCancellation(node: KitNode, jobs: Jobs): void {
       "settled",
       "using",
       "inline",
+      "loop",
       "aborted",
     );
   test.each(cutOff)(
@@ -268,7 +269,16 @@ export function testCancellation(node: KitNode, jobs: Jobs): void {
 
   const rethrows = ["helper", "prompt", "caught", "exit"];
   if (jobs.language === "typescript")
-    rethrows.push("reject", "tolerant", "ignoring", "logging", "shielding", "choosing");
+    rethrows.push(
+      "reject",
+      "tolerant",
+      "ignoring",
+      "logging",
+      "shielding",
+      "choosing",
+      "looping",
+      "streaming",
+    );
   test.each(rethrows)(
     "a compensation that rethrows the cancellation leaves no dead letter (%s)",
     async (how) => {

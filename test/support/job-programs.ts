@@ -139,6 +139,7 @@ export async function onMessage({ text, headers, bytes }, ctx) {
         else if (argument === "thrown") { try { throw name; } catch {} await undo(); }
         else if (argument === "retried") await (async () => { let last; for (const step of [undo, undo]) try { return await step(); } catch (error) { last = error; } throw last; })();
         else if (argument === "aborted") await (async () => { for (;;) try { return await ctx.ask("default/absent/x", ""); } catch { ctx.signal.throwIfAborted(); } })();
+        else if (argument === "loop") for await (const _ of [1]) await undo();
         else if (argument === "inline") { using _ = null; await undo(); }
         else if (argument === "settled") throw (await Promise.allSettled([undo()]))[0].reason;
         else if (argument === "using") await (async () => { using _ = null; await undo(); })();
@@ -152,6 +153,8 @@ export async function onMessage({ text, headers, bytes }, ctx) {
     if (argument === "exit") { await using _ = { [Symbol.asyncDispose]: undo }; await token; }
     await (argument === "callback" ? token.finally(undo) : work());
   }
+  if (verb === "rethrow" && argument === "streaming")
+    try { for await (const _ of (await fetch(url("endless"))).body) await call(url("hang"), 1); } finally { await note("undone"); }
   if (verb === "rethrow") {
     const handlers = {
       helper: async (error) => { await note("undone"); throw error; },
@@ -160,6 +163,7 @@ export async function onMessage({ text, headers, bytes }, ctx) {
       logging: async (error) => { try { await call; } catch { await note("logged"); } throw error; },
       shielding: (error) => ctx.shield(async () => { await note("undone"); throw error; }),
       choosing: async (error) => { await Promise.allSettled([call]); throw error instanceof Error ? error : new Error(error); },
+      looping: async (error) => { for await (const _ of [1]) throw error; },
       prompt: async (error) => { throw error; },
       reject: (error) => Promise.reject(error),
     };

@@ -151,6 +151,18 @@ function passOn(shield: Shield | undefined, isRejection: boolean): void {
   shield.last = isRejection ? "rejected" : "threw";
 }
 
+/** Calls an iterator's `return`. A loop may rethrow the error of its body afterwards, so the shield keeps the origin of that error. */
+export function closeFor<T>(owner: Handler | Shield | undefined, close: () => T): T {
+  const shield = shieldOf(owner);
+  const last = shield?.last;
+  const closed = close();
+  if ((last === "rejected" || last === "threw") && isNative(closed)) {
+    const restore = (): void => void (shield!.last = last);
+    nativeThen.call(closed, restore, restore);
+  }
+  return closed;
+}
+
 type Steps = Record<string, ((...args: unknown[]) => unknown) | undefined>;
 type Source = Record<symbol, (() => Steps) | undefined>;
 
@@ -159,9 +171,12 @@ export function shieldSteps(shield: Shield | undefined, source: Source): Source 
   const stepOf = (steps: Steps, name: string): Steps[string] =>
     steps[name] &&
     ((...args) => {
-      if (name === "throw") resumeWithError(shield);
-      else resumeShield(shield);
-      return leaveShield(shield, steps[name]!(...args));
+      const step = (): unknown => {
+        if (name === "throw") resumeWithError(shield);
+        else resumeShield(shield);
+        return leaveShield(shield, steps[name]!(...args));
+      };
+      return name === "return" ? closeFor(shield, step) : step();
     });
   const wrapped: Source = {};
   for (const key of [Symbol.iterator, Symbol.asyncIterator]) {

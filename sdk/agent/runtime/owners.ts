@@ -4,7 +4,7 @@
  *
  * `await` of the engine does not call `then`, so the node wraps its operands (src/compile/languages/awaits.ts).
  */
-import { isNative, nativeThen, rejectFor, runFor, type Then } from "./cancellation.ts";
+import { closeFor, isNative, nativeThen, rejectFor, runFor, type Then } from "./cancellation.ts";
 import { chain } from "./handlers.ts";
 
 export { chain };
@@ -76,7 +76,7 @@ export function iterated(source: AsyncIterable<unknown> | Iterable<unknown>): ob
   const iterator = (source as Partial<AsyncIterable<unknown>>)[Symbol.asyncIterator]?.() ?? all();
   const steps = {
     next: () => awaited(iterator.next()),
-    return: () => awaited(iterator.return?.(undefined) ?? {}),
+    return: () => closeFor(chain.owner, () => awaited(iterator.return?.(undefined) ?? {})),
   };
   return { [Symbol.asyncIterator]: () => steps };
 }

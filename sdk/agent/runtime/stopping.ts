@@ -97,7 +97,8 @@ export class Stopping {
       return;
     }
     if (!this.#ofShields.has(error)) remember(this.#rejections, error);
-    if (!this.hasCompensated) this.#stoppedBy = error;
+    // A loop that a wrapper has stopped gets `error` too, when it closes a cancelled stream.
+    if (!this.hasCompensated && error !== this.error) this.#stoppedBy = error;
     this.#lastRejection = error;
   }
 

@@ -97,6 +97,7 @@ function runtimeFor(code: string, files: readonly string[], hasOwners: boolean):
   const globals = files.map((file) => `import "${file}";`);
   // Loads owners.ts first, because it replaces `Promise.prototype.then`. The streams would otherwise take that for a replacement by the program.
   if (hasOwners) globals.unshift('export * from "caxton:owners.ts";');
+  if (/\bfromAsync\b/.test(code)) globals.push('import "caxton:from-async.ts";');
   if (code.includes(VECTORS_MODULE)) globals.push('export * as vectors from "caxton:vectors.ts";');
   const entry = `export * from "caxton:index.ts"; export { digest, hmac } from "caxton:digest.ts"; export { serve } from "caxton:serve.ts"; export { program } from "caxton:variables/program.ts"; ${globals.join(" ")}`;
   const locales = localeModule(code);

@@ -48,6 +48,10 @@ test.each([
     [1, 2],
   ],
   [
+    "async function* g() { try { yield 1; } finally { for (const n of [2, 3]) out.push(await n); throw 4; } } const run = async () => { for await (const n of g()) throw n; }; try { await run(); } catch (n) { out.push(n); try { for await (const m of g()) throw m + 4; } catch (m) { out.push(m); } }",
+    [2, 3, 1, 2, 3, 5],
+  ],
+  [
     "const g = (function* () { try { throw 1; } catch { out.push(yield yield 1); yield; yield* [3]; } })(); out.push(g.next().value, g.next(2).value); g.next(4);",
     [1, 2, 4],
   ],

@@ -21,6 +21,28 @@ interface Patch {
 /** `js_async_generator_resume_next(ctx, s)` */
 const RESUME_NEXT = "2000 2002 10e905";
 
+/** Opcodes of QuickJS's bytecode, as operands of `i32.const`. */
+const OP = {
+  undefined: "06",
+  drop: "0e",
+  dup1: "12",
+  dup3: "14",
+  perm4: "19",
+  rot3r: "1e",
+  rot4l: "1f",
+  rot5l: "20",
+  throw: "30",
+  goto: "ea00",
+  catch: "eb00",
+} as const;
+
+/** Calls `emit_op` in the parser of statements. */
+const emit = (...ops: (keyof typeof OP)[]): string =>
+  ops.map((op) => `2000 280260 41${OP[op]} 10a705`).join(" ");
+/** Emits a `catch` with a new label. `CATCH_LABEL` places that label. */
+const CATCH = `2000 41${OP.catch} 417f 10f007 2102`;
+const CATCH_LABEL = "2000 2002 10ab05";
+
 const PATCHES: readonly Patch[] = [
   // JS_CallInternal ($80) tests a debugging flag before each instruction of a program. The host never sets it, so the test becomes 0.
   { at: "", from: "280200 2d00f105 418001 71", to: "1a 4100", count: 220 },
@@ -47,6 +69,74 @@ const PATCHES: readonly Patch[] = [
   // js_async_generator_resolve_function ($739) must go on with the queue when an awaited `return` has failed, and when it has succeeded.
   { at: "41cc00 6a 280200 2001 10ec05", to: RESUME_NEXT },
   { at: "2000 2002 2001 4101 10ed05", to: RESUME_NEXT },
+
+  // If the body of a `for await` throws, the interpreter calls the iterator's `return` while it unwinds the stack, so it can't wait.
+  // js_parse_for_in_of (in $987) now gives the loop a real `catch`. The comments show the program's stack after each line.
+  {
+    at: "41ff00 41fe00 2006 1b 2102 0b 2005 280200 2002 10a705",
+    to: [
+      "2006 0440", // if (is_async): iterator next mark
+      `${emit("drop")} ${CATCH}`, // iterator next catch
+      `2000 41${OP.goto} 2007 10f007 1a`, // Jumps into the loop.
+      `${CATCH_LABEL} ${emit("rot3r")}`, // error iterator next
+      `${CATCH} ${emit("dup3")}`, // error iterator next catch iterator next catch
+      "2000 4101 4100 10ef07", // emit_iterator_close awaits, as for `break`: error iterator next catch
+      `${emit("drop", "undefined")} ${CATCH_LABEL}`, // error iterator next ignored_error
+      `${emit("drop", "drop", "drop", "throw")} 0b`,
+    ].join(" "),
+  },
+
+  // The loop must not close an iterator whose `next` has failed: after a timeout, `return` may wait for the same stalled source.
+  // So the iterator leaves its slot during the call: undefined next catch iterator iterator next
+  {
+    at: "",
+    from: "2004 4114 10a705 2002 280200 410e 10a705",
+    to: emit("undefined", "rot4l", "perm4", "dup3", "drop", "drop", "dup1"),
+  },
+  // It returns after the `await`: iterator next catch result
+  { at: "4100 10a805 2002 280200 418a01 10a705", to: emit("rot5l", "drop", "perm4") },
+  // A synchronous iterator whose value rejects must still be closed, which is the job of js_async_from_sync_iterator_next ($740). Adds
+  // `if (!done && magic != RETURN && JS_PromiseState(value) != FULFILLED) resolve_reject[1] = JS_NewCFunctionData(unwrap, magic 1, sync_iter)`,
+  // and frees that function after `perform_promise_then`.
+  {
+    at: "2005 428080808030 370308",
+    from: "2000 2001 2005 2005 4120 6a 10b603",
+    to: [
+      "2005 280214 45 2004 4101 47 71 2000 2001 10ae03 4101 47 71 0440",
+      "2005 2000 41d200 4101 4101 4101 2006 10a401 370308 0b",
+      "2000 2001 2005 2005 4120 6a 10b603 2000 2005 290308 1027",
+    ].join(" "),
+  },
+  // js_async_from_sync_iterator_unwrap ($741): `if (magic) { JS_Throw(error); JS_IteratorClose(sync_iter, true); return JS_EXCEPTION; }`
+  {
+    at: "",
+    from: "2000 2001 2000 2005 290300 10b903",
+    to: "2004 0440 2000 2001 1024 2000 2005 290300 4101 108901 1a 0f 0b 2000 2001 2000 2005 290300 10b903",
+  },
+
+  // JS_CopyDataProperties ($117) ignores all primitives, so the spread of a string gives an empty object. For a string or rope, adds
+  // `source = JS_ToObject(source); result = JS_CopyDataProperties(…) - JS_IsException(source); JS_FreeValue(source); return result`.
+  {
+    at: "2207 2400 0240",
+    from: "2002 428080808070 54 0d00 4113",
+    to: [
+      "2002 4220 88 a7 4107 6a 4102 49 0440",
+      "2000 2001 2000 2002 1065 2202 2003 2004 108101 2002 4220 88 4206 51 6b 2106",
+      "2000 2002 1027 0c01 0b",
+      "2002 428080808070 54 0d00 4113",
+    ].join(" "),
+  },
+
+  // js_typed_array_set ($804) converts elements one by one, and so may overwrite those that it has not read yet. If the arrays have
+  // different types and the same buffer, replaces the source by a copy from js_typed_array_constructor_ta.
+  {
+    at: "2004 2005 2002 350220 2205 7d 55 0d01",
+    to: [
+      "2002 2f010a 2003 2f010a 47 200b 200d 46 71 0440",
+      "2000 2006 2000 428080808030 2006 2002 2f010a 2005 a7 10f103 2106 1027",
+      "2006 4220 88 4206 51 0d06 0b",
+    ].join(" "),
+  },
 
   // js_Date_parse ($1081) skips a "-" after the seconds as a separator, and mistakes the offset for another time or the year. Adds
   // `if (c == '-') continue`, because the top of the loop reads offsets.
