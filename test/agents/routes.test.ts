@@ -23,7 +23,23 @@ const INDEX = `
   };
   async function* words() { yield "hä"; yield "12"; }
   async function* refilled() { const buffer = new Uint8Array(1); for (buffer[0] of [65, 66, 67]) yield buffer; }
+  /** Its cleanup takes two turns. */
+  async function* cleaning(...chunks) {
+    try { yield* chunks; } finally { await fetch("http://a.test/first"); await fetch("http://a.test/second"); }
+  }
+  const post = (body, signal) => new Request("http://a.test", { method: "POST", body, signal });
   const routes = {
+    badAnswer: () => new Response(cleaning(1)),
+    badUpload: () => fetch(post(cleaning(1))),
+    aborted: () => fetch(post(cleaning(new Uint8Array(200_000)), AbortSignal.timeout(0))),
+    left: (_, ctx) => new Response(cleaning("a", ctx.sleep(1).then(() => "b"))),
+    stuck: () => fetch(post(cleaning(new Promise(() => {})), AbortSignal.timeout(0))),
+    cloned: () => fetch(post(cleaning(1)).clone()),
+    again: async (request) => {
+      const proxied = post(request.body);
+      const copies = [new Request(proxied), new Request(proxied), proxied];
+      return new Response((await Promise.all(copies.map((one) => one.text()))).join());
+    },
     show: (request) => Response.json([request.url, request.method, [...request.headers]]),
     transfer: async (request, ctx) => {
       (await request.body.getReader().read()).value.buffer.transfer();
@@ -48,6 +64,8 @@ const INDEX = `
     reusedText: async () => new Response(await new Response(refilled()).text()),
     reusedStream: () => fetch("http://a.test", { method: "POST", body: ReadableStream.from(refilled()) }),
     reusedStreamBack: () => new Response(ReadableStream.from(refilled())),
+    reusedBack: () => new Response(refilled()),
+    polyfill: () => (delete ReadableStream.from, new Response(words())),
     cheap: () => counted(0),
     expensive: () => counted(29),
     calls: async () => Response.json([(await fetch("http://a.test")).status, (await fetch("http://a.test")).status]),
@@ -194,8 +212,52 @@ test.each([
   ["/reusedText", /^ABC$/],
   ["/reusedStream", /\r\nABC$/],
   ["/reusedStreamBack", /^ABC$/],
+  ["/reusedBack", /^ABC$/],
+  ["/polyfill", /^hä12$/],
 ])("%s sends each chunk as it was given, and strings as UTF-8", (path, sent) => {
   expect(textOf(call(new Running(code), path))).toMatch(sent);
+});
+
+test("a request whose stream is only a view of bytes can be used again", () => {
+  expect(textOf(call(new Running(code), "/again"))).toBe("hi,hi,hi");
+});
+
+/** Answers the turn's call of this URL. */
+function answer({ solo }: Running, { effects }: Turn, url: string): Turn {
+  const ask = effects
+    .filter((effect) => effect.kind === "ask")
+    .find(({ message }) => Buffer.from(message.content).includes(url));
+  expect(ask, url).toBeDefined();
+  const content = "HTTP/1.1 200 OK\r\n\r\n";
+  return solo.deliver({ flags: FLAG_REPLY, correlation: ask!.number, content });
+}
+
+test.each([
+  ["/badAnswer", "not [object Number]"],
+  ["/badUpload", "not [object Number]"],
+  ["/aborted", "timeout"],
+])("a handler fails only after the cleanup of its generator: %s", (path, error) => {
+  const actor = new Running(code);
+  const turn = turnsFrom(actor, call(actor, path)).at(-1)!;
+  const second = answer(actor, turn, "/first");
+  expect(() => turnsFrom(actor, answer(actor, second, "/second"))).toThrow(error);
+});
+
+test.each([
+  ["/stuck", "timeout"],
+  ["/cloned", "not [object Number]"],
+])("a failed upload does not wait for a source that may never end: %s", (path, error) => {
+  const actor = new Running(code);
+  expect(() => turnsFrom(actor, call(actor, path))).toThrow(error);
+});
+
+test("a response ends when its caller leaves, and its generator cleans up at the next chunk", () => {
+  const actor = new Running(code);
+  const turn = call(actor, "/left", { "http-stream-stop": "yes" });
+  expect(answer(actor, turn, "").isOpen).toBe(false);
+  const sleep = turn.effects.filter((one) => one.kind === "timer").find((one) => one.delayMs === 1);
+  const woken = actor.solo.deliver({ flags: FLAG_TIMER, correlation: sleep!.id });
+  answer(actor, answer(actor, woken, "/first"), "/second");
 });
 
 test.each(["", 'import "node:async_hooks";'])(
@@ -211,9 +273,13 @@ test.each(["", 'import "node:async_hooks";'])(
   },
 );
 
-test("sends a chunk that fills half of the memory", async () => {
-  const index = `export default { fetch: () => new Response(ReadableStream.from([new Uint8Array(9 << 20)])) };`;
-  const actor = new Running(await build(index, 256));
-  const sent = turnsFrom(actor, call(actor, "/")).map((turn) => textOf(turn).length);
-  expect(sent.reduce((sum, length) => sum + length)).toBe(9 << 20);
-});
+test.each(["/stream", "/generator"])(
+  "sends a chunk that fills half of the memory: %s",
+  async (path) => {
+    const index = `async function* large() { yield new Uint8Array(9 << 20); }
+    export default { fetch: ({ url }) => new Response(url.endsWith("/stream") ? ReadableStream.from(large()) : large()) };`;
+    const actor = new Running(await build(index, 256));
+    const sent = turnsFrom(actor, call(actor, path)).map((turn) => textOf(turn).length);
+    expect(sent.reduce((sum, length) => sum + length)).toBe(9 << 20);
+  },
+);

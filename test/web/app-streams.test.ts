@@ -25,9 +25,30 @@ let runs = 0;
 const encode = (text) => new TextEncoder().encode(text);
 const pattern = (length) => new Uint8Array(length).fill(7).fill(9, length - 5);
 const streamOf = (pull) => new Response(new ReadableStream({ pull }, { highWaterMark: 0 }));
+const [begun, gate, cleaned] = [0, 1, 2].map(() => Promise.withResolvers());
+const stop = new AbortController();
+const jobs = async (count) => { while (count-- > 0) await 0; };
+const cleanUp = (ctx) => cleaned.resolve(fetch(ctx.config("model")).then((response) => response.text()).catch(String));
+async function* gated(ctx, chunk) {
+  try { begun.resolve(); await gate.promise; yield chunk; } finally { cleanUp(ctx); await cleaned.promise; await ctx.sleep(1); }
+}
+const upload = (ctx, body) => fetch(new Request(ctx.config("model"), { method: "POST", body, signal: stop.signal })).catch(() => cleaned.promise);
 export async function onMessage(message, ctx) {
   const path = message.headers["http-path"] ?? message.text;
   let n = 0;
+  if (path === "/stream") return upload(ctx, new ReadableStream({ pull: begun.resolve, cancel: () => cleanUp(ctx) }));
+  if (path === "/generator") return upload(ctx, gated(ctx, pattern(200_000)));
+  if (path === "/good" || path === "/bad") return new Response(gated(ctx, path === "/good" ? "a" : 1));
+  if (path === "/cleaned") return cleaned.promise;
+  if (path.startsWith("/abort/")) {
+    await begun.promise;
+    gate.resolve();
+    await jobs(path.split("/")[2]);
+    stop.abort();
+    await jobs(50);
+    await ctx.sleep(1);
+    throw new Error("the waits of this handler end");
+  }
   if (path === "/runs") return runs;
   if (path === "/proxy") return fetch(ctx.config("model"));
   if (path === "/large") return new Response(pattern(1_500_000));
@@ -140,6 +161,25 @@ describe("Hono", () => {
     await expect(read()).rejects.toThrow("terminated");
   });
 });
+
+test.each([
+  ["an aborted stream", "/stream", 0],
+  ["an aborted generator that runs", "/generator", 0],
+  ["an aborted generator that pauses", "/generator", 50],
+  ["a response that ends", "/good", 0],
+  ["a response that fails", "/bad", 0],
+])(
+  "the cleanup of %s works for its own handler, also in the turn of another",
+  async (key, path, jobs) => {
+    const ask = (text: string) =>
+      node.client.ask(`default/plain/${key.replaceAll(" ", "-")}`, text);
+    const owner = ask(path).catch(() => undefined);
+    await expect(ask(`/abort/${jobs}`)).rejects.toThrow("the waits of this handler end");
+    (await nextCall()).end("clean");
+    expect((await ask("/cleaned")).text).toBe("clean");
+    await owner;
+  },
+);
 
 describe("a Response", () => {
   test("of fetch is passed on as it arrives, with its head first", async () => {

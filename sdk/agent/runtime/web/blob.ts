@@ -12,7 +12,7 @@ type Controller = ReadableStreamDefaultController<Uint8Array>;
 interface StreamSource {
   readonly start?: (controller: Controller) => void;
   readonly pull?: (controller: Controller) => void | Promise<void>;
-  readonly cancel?: () => void;
+  readonly cancel?: (reason: unknown) => void | Promise<void>;
 }
 
 /** Returns the bytes of a blob without a copy. The caller must not change them. */
@@ -176,18 +176,16 @@ export function streamOf(bytes: Uint8Array): ReadableStream<Uint8Array> {
   });
 }
 
-/** Creates a stream that asks its source for nothing before somebody reads. */
+/**
+ * Creates a stream that asks its source for nothing before the first read. Throws if the program lacks the large code of streams.
+ * src/compile/languages/web-globals.ts decides which programs get it.
+ */
 export function newStream(source: StreamSource): ReadableStream<Uint8Array> {
-  return new (streamClass())(source, { highWaterMark: 0 });
-}
-
-/** Throws if the program lacks the large code of streams. src/compile/languages/web-globals.ts decides which programs get it. */
-export function streamClass(): typeof ReadableStream {
   const Stream = Reflect.get(globalThis, "ReadableStream") as typeof ReadableStream | undefined;
   if (Stream === undefined) {
     throw new TypeError("A program that reads streams has to name ReadableStream somewhere");
   }
-  return Stream;
+  return new Stream(source, { highWaterMark: 0 });
 }
 
 export function withoutBom(text: string): string {

@@ -10,19 +10,12 @@ import {
   contentOf,
   joined,
   newStream,
-  streamClass,
   streamOf,
   withoutBom,
 } from "./blob.ts";
+import type { ChunkReader } from "./chunk-reader.ts";
 import { Headers, valuesOf } from "./headers.ts";
-import {
-  type Bytes,
-  chunkBytes,
-  type ChunkReader,
-  type Client,
-  LongBody,
-  whole,
-} from "./http-call.ts";
+import { type Bytes, chunkBytes, type Client, LongBody, whole } from "./http-call.ts";
 import { formOf, multipart, parametersOf } from "./multipart.ts";
 import { READABLE } from "./streams/keys.ts";
 import type { Readable } from "./streams/readable.ts";
@@ -48,6 +41,12 @@ export let takeContent: (body: Body) => Uint8Array | ChunkReader;
 
 /** Signals of requests and responses. Each read rejects after an abort, also if the content has arrived. */
 export const signals = new WeakMap<Body, AbortSignal>();
+
+/** Streams of bytes that are all in memory. A tee of such a stream costs nothing, and hides no source from a cancel. */
+const wholeStreams = new WeakSet<Stream>();
+
+/** Streams of async iterables. `isRaw` is set for a reader that encodes and copies the chunks itself. */
+const iterableStreams = new WeakMap<Stream, { isRaw: boolean }>();
 
 /** The content of a request or response. It can be read only once. */
 export class Body {
@@ -88,6 +87,7 @@ export class Body {
     if (content instanceof Uint8Array)
       this.#stream = abortableStream(whole([content]), signals.get(this));
     else this.#stream = "getReader" in content ? content : content.stream();
+    if (content instanceof Uint8Array || content instanceof Blob) wholeStreams.add(this.#stream);
     // A second reader would take what is left for the whole content.
     if (this.#isUsed && !this.#stream.locked) this.#stream.getReader();
     return this.#stream;
@@ -101,8 +101,8 @@ export class Body {
     return stream.locked === true || (stream[READABLE]?.isDisturbed ?? stream._disturbed) === true;
   }
 
-  /** Reads the content. A body that is still arriving comes in parts. */
-  parts(client?: Client): readonly Bytes[] | AsyncGenerator<Bytes> {
+  /** Reads the content. A body that is still arriving comes in parts. A caller that `borrows` them is done with each part before it reads the next. */
+  parts(client?: Client, borrows = false): readonly Bytes[] | AsyncGenerator<Bytes> {
     if (this.bodyUsed) throw new TypeError("Body is unusable: Body has already been read");
     const content = this.#stream ?? this.#content;
     if (content === undefined) return [];
@@ -110,7 +110,7 @@ export class Body {
     const signal = signals.get(this);
     signal?.throwIfAborted();
     if (content instanceof Uint8Array) return [content];
-    return content instanceof LongBody ? content.parts(client) : partsOf(content, signal);
+    return content instanceof LongBody ? content.parts(client) : partsOf(content, signal, borrows);
   }
 
   bytes(): Promise<Bytes> {
@@ -135,7 +135,7 @@ export class Body {
     };
     let open = new Uint8Array();
     // The program's own streams may cut a character.
-    for await (const part of this.parts()) {
+    for await (const part of this.parts(undefined, true)) {
       const bytes = joined([open, part]);
       const end = bytes.length - openCharacterBytes(bytes);
       write(bytes.subarray(0, end));
@@ -174,13 +174,20 @@ export class Body {
     return form;
   }
 
-  /** Returns the content for a second reader. Throws if the content was already read. */
-  protected copy(): unknown {
-    if (this.bodyUsed) throw new TypeError("Response.clone: Body has already been consumed.");
+  /**
+   * Returns the content for a second body. Throws if the content was already read. Except for a clone, both bodies share a stream
+   * that is still arriving, and the first reader gets it: an unread branch would keep all chunks, and keep the source from ending.
+   */
+  protected copy(isClone: boolean): unknown {
+    if (this.bodyUsed) throw new TypeError("Body is unusable: Body has already been read");
     const source = this.#stream ?? this.#content;
     if (source === undefined || source instanceof Uint8Array || source instanceof Blob)
       return source;
-    const [mine, other] = this.body!.tee();
+    const stream = this.body!;
+    const isWhole = wholeStreams.has(stream);
+    if (!isClone && !isWhole) return stream;
+    const [mine, other] = stream.tee();
+    if (isWhole) wholeStreams.add(mine).add(other);
     this.#content = this.#stream = mine;
     return other;
   }
@@ -193,29 +200,55 @@ export class Body {
       body.#isUsed = true;
       if (content instanceof Uint8Array) return content;
       if (content instanceof Blob) return contentOf(content);
-      if (content instanceof LongBody) return content.reader();
-      const reader = content.getReader();
-      return {
-        read: () => reader.read(),
-        cancel: (reason) => void reader.cancel(reason).catch(() => undefined),
-      };
+      return content instanceof LongBody ? content.reader() : readerOf(content, true);
     };
   }
 }
 
-/** Copies each chunk, as Node.js does, because a generator may refill its buffer. */
-function streamFrom(source: AsyncIterable<Bytes>): Stream {
+/** Gives bytes that nothing else references, as Node.js does, because a generator may refill its buffer. */
+function streamFrom(source: AsyncIterable<unknown>): Stream {
   const steps = source[Symbol.asyncIterator]();
-  const copied = (step: IteratorResult<Bytes>): IteratorResult<Bytes> =>
-    step.done === true
-      ? step
-      : { value: step.value instanceof Uint8Array ? new Uint8Array(step.value) : step.value };
-  const copies: AsyncIterator<Bytes> = {
+  const mode = { isRaw: false };
+  let isCancelled = false;
+  const stream = newStream({
     // `then` restores the handler for which the code works. The runtime's own `await` would not.
-    next: () => Promise.resolve(steps.next()).then(copied),
-    return: async (reason) => (await steps.return?.(reason)) ?? { done: true, value: undefined },
+    pull: (controller) =>
+      Promise.resolve(steps.next()).then(({ done, value }: IteratorResult<unknown, unknown>) => {
+        if (isCancelled) return;
+        if (done) controller.close();
+        else controller.enqueue((mode.isRaw ? value : ownChunk(value)) as Bytes);
+      }),
+    async cancel(reason) {
+      isCancelled = true;
+      await steps.return?.(reason);
+    },
+  });
+  iterableStreams.set(stream, mode);
+  return stream;
+}
+
+/** Leaves a bad chunk to the reader, which then ends the source. */
+function ownChunk(chunk: unknown): unknown {
+  if (chunk instanceof Uint8Array) return new Uint8Array(chunk);
+  return typeof chunk === "string" ? host.encode(chunk) : chunk;
+}
+
+/** Locks the stream. Its source is cancelled for the owner of the code that calls `cancel`. */
+function readerOf(stream: Stream, borrows: boolean): ChunkReader {
+  const reader = stream.getReader();
+  const mode = iterableStreams.get(stream);
+  if (mode !== undefined) mode.isRaw = borrows;
+  return {
+    lendsChunks: true,
+    read: reader.read.bind(reader),
+    cancel: (reason) => {
+      // A paused generator begins its `finally` in the job after this one, which restores the owner.
+      void Promise.resolve().then(() => undefined);
+      const cleanup = reader.cancel(reason).catch(() => undefined);
+      // Other streams may never finish: the branch of a tee waits for the other branch.
+      return mode && cleanup;
+    },
   };
-  return streamClass().from({ [Symbol.asyncIterator]: () => copies });
 }
 
 async function collected(source: Iterable<Bytes> | AsyncIterable<Bytes>): Promise<Bytes[]> {
@@ -243,30 +276,47 @@ function abortableStream(content: Bytes, signal: AbortSignal | undefined): Strea
   return newStream({ pull });
 }
 
-async function* partsOf(content: Blob | Stream, signal?: AbortSignal): AsyncGenerator<Bytes> {
+async function* partsOf(
+  content: Blob | Stream,
+  signal: AbortSignal | undefined,
+  borrows: boolean,
+): AsyncGenerator<Bytes> {
   if (content instanceof Blob) {
     yield await content.bytes();
     return;
   }
-  const reader = content.getReader();
+  const reader = readerOf(content, borrows);
   // The runtime's own `await` restores no owner, and a read may run the stream's source.
   const { owner } = chain;
-  // Ends a read for which the stream has nothing yet.
-  const cancel = (): void => void reader.cancel(signal?.reason).catch(() => undefined);
+  let state: "reading" | "paused" | "ended" = "reading";
+  let cleanup: Promise<void> | void;
+  // Also ends a read for which the stream has nothing yet. Another handler may call it, by an abort.
+  const cancel = (): void => {
+    if (state === "ended") return;
+    const caller = chain.owner;
+    runFor(owner);
+    const cancelled = reader.cancel(signal?.reason);
+    chain.owner = caller;
+    if (state === "paused") cleanup = cancelled;
+    state = "ended";
+  };
   signal?.addEventListener("abort", cancel);
-  let isDone = false;
   try {
     for (;;) {
+      signal?.throwIfAborted();
       runFor(owner);
+      state = "reading";
       const { done, value } = await reader.read();
       signal?.throwIfAborted();
-      if ((isDone = done)) return;
+      state = done ? "ended" : "paused";
+      if (done) return;
       yield chunkBytes(value);
     }
   } finally {
-    // Lets the source clean up after a bad chunk, or a failed upload.
-    if (!isDone) cancel();
     signal?.removeEventListener("abort", cancel);
+    // Lets the source clean up after a bad chunk, or a failed upload.
+    cancel();
+    await cleanup;
   }
 }
 

@@ -58,7 +58,7 @@ export class Request extends Body {
   constructor(input: unknown, options: RequestOptions = {}) {
     const from = input instanceof Request ? input : undefined;
     const method = methodOf(options.method ?? from?.method ?? "GET");
-    const body = options.body ?? from?.copy();
+    const body = options.body ?? from?.copy(false);
     if (body !== undefined && body !== null && (method === "GET" || method === "HEAD")) {
       throw new TypeError("Request with GET/HEAD method cannot have body.");
     }
@@ -76,7 +76,7 @@ export class Request extends Body {
   }
 
   clone(): Request {
-    return new Request(this);
+    return new Request(this, { body: this.copy(true) });
   }
 
   static {
@@ -117,7 +117,7 @@ export class Response extends Body {
 
   clone(): Response {
     const { status, statusText, headers, url, redirected } = this;
-    const clone = new Response(this.copy(), { statusText, headers });
+    const clone = new Response(this.copy(true), { statusText, headers });
     Object.assign(clone, { status, url, redirected });
     if (signals.has(this)) signals.set(clone, signals.get(this)!);
     return clone;
@@ -180,7 +180,15 @@ async function call(handler: Handler, input: unknown, options?: RequestOptions):
   let lines = `${linesOf(request.headers)}${PARTS_HEADER}: yes\r\n`;
   if (redirect !== "follow") lines += `${REDIRECT_HEADER}: ${redirect}\r\n`;
   const exchange = new Call(handler, server, signal);
-  const answer = await exchange.request({ line: `${method} ${url}`, lines, body: request.parts() });
+  const body = request.parts(undefined, true);
+  let answer: HttpMessage;
+  try {
+    answer = await exchange.request({ line: `${method} ${url}`, lines, body });
+  } catch (error) {
+    // Waits for the source's cleanup, because the error may fail the handler.
+    if ("return" in body) await body.return(undefined);
+    throw error;
+  }
   const location = answer.headers.get("location");
   const isLong = REST_HEADER in answer.own;
   if (redirect === "error" && location !== undefined && REDIRECT_STATUSES.has(answer.status)) {

@@ -28,6 +28,7 @@ import {
 import { host } from "../host.ts";
 import { isInterrupted, showCodeInWrappers } from "../interrupted.ts";
 import { joined, newStream } from "./blob.ts";
+import type { ChunkReader } from "./chunk-reader.ts";
 import type { HeaderValues } from "./headers.ts";
 import { EMPTY_LINE_BYTES, endOfHead } from "./multipart.ts";
 
@@ -37,12 +38,6 @@ export type Bytes = Uint8Array<ArrayBuffer>;
 export interface Client {
   readonly handler: Handler;
   write(text: string): void;
-}
-
-/** Reads a body as it arrives. */
-export interface ChunkReader {
-  read(): Promise<{ readonly done: boolean; readonly value?: unknown }>;
-  cancel(reason?: unknown): void;
 }
 
 interface OutgoingRequest {

@@ -29,7 +29,8 @@ import { host } from "../host.ts";
 import { nodeHeader } from "../requests.ts";
 import { Wait } from "../waits.ts";
 import { joined } from "./blob.ts";
-import { chunkBytes, type ChunkReader } from "./http-call.ts";
+import type { ChunkReader } from "./chunk-reader.ts";
+import { chunkBytes } from "./http-call.ts";
 import { callbacks } from "./streams/keys.ts";
 
 export interface Head {
@@ -112,8 +113,6 @@ class ResponseSender {
   /** Ends the wait for the body. It is called only during a read, which may never end. */
   #wake: (() => void) | undefined;
   #isReading = false;
-  /** True for a stream, whose source may reuse its buffer. */
-  #copiesChunks = false;
 
   constructor(handler: Handler, head: Head) {
     this.#handler = handler;
@@ -125,30 +124,32 @@ class ResponseSender {
   /** Resolves when the handler has replied. */
   async send(content: Uint8Array | ChunkReader): Promise<void> {
     if (nodeHeader(this.#handler.message, "http-method") === "HEAD") {
-      if (!(content instanceof Uint8Array)) content.cancel();
+      if (!(content instanceof Uint8Array)) void content.cancel();
       this.#reply("", this.#head);
     } else await this.#stream(content);
   }
 
   async #stream(content: Uint8Array | ChunkReader): Promise<void> {
     const isBytes = content instanceof Uint8Array;
-    this.#copiesChunks = !isBytes;
     // A Response that a handler returns after its cancellation is its answer to that.
     if (this.#handler.cancellation === undefined)
       onCancel(this.#handler, (error) => this.#end({ error }));
     try {
       await new Promise<void>((resolve, reject) => {
         this.#wake = resolve;
-        (isBytes ? this.#addLong(content) : this.#read(content)).then(resolve, reject);
+        (isBytes ? this.#addLong(content, false) : this.#read(content)).then(resolve, reject);
       });
     } catch (error) {
       this.#end({ error });
     }
     const ending = this.#ending;
+    let cleanup: Promise<void> | void = undefined;
     if (ending !== undefined) {
+      // The turn may belong to another handler.
+      runFor(this.#handler);
       if (typeof AbortController === "function")
         requestController(this.#handler).abort(ending.error);
-      if (!isBytes) content.cancel(ending.error);
+      if (!isBytes) cleanup = content.cancel(ending.error);
     }
     this.#end({});
     if (this.#hasHead) this.#flush();
@@ -157,7 +158,11 @@ class ResponseSender {
       if (this.#hasHead && this.#handler.cancellation !== undefined) {
         const options = { performative: PART, headers: { "http-stream-cancelled": "yes" } };
         write(this.#handler, draftOf("", INFORM, options));
-      } else if (this.#hasHead) await nextTurn(this.#handler);
+      } else {
+        // The failure would cut the cleanup off. After any other ending, the cleanup continues.
+        if (!this.#isReading) await cleanup;
+        if (this.#hasHead) await nextTurn(this.#handler);
+      }
       throw ending.error;
     }
     if (!this.#hasHead) this.#reply(joined(this.#chunks), this.#head);
@@ -171,6 +176,7 @@ class ResponseSender {
   }
 
   async #read(reader: ChunkReader): Promise<void> {
+    const { lendsChunks = false } = reader;
     while (this.#ending === undefined) {
       const { chunks } = spent;
       const limitsCallbacks = this.#hasHead || this.#streamMs === undefined;
@@ -187,29 +193,32 @@ class ResponseSender {
       this.#isReading = false;
       // oxlint-disable-next-line typescript/no-unnecessary-condition -- the body may have ended during the read
       if (done || this.#ending !== undefined) return;
-      atTurnEnd.add(resetBudget);
-      if (spent.chunks++ === 0) callbacks.count = 0;
+      if (spent.chunks++ === 0) {
+        callbacks.count = 0;
+        atTurnEnd.add(resetBudget);
+      }
       const chunk = chunkBytes(value);
-      if (chunk.length <= this.#turnBytesMax - spent.bytes) this.#add(chunk);
-      else await this.#addLong(chunk);
+      const isLent = lendsChunks && chunk === value;
+      if (chunk.length <= this.#turnBytesMax - spent.bytes) this.#add(chunk, isLent);
+      else await this.#addLong(chunk, isLent);
     }
   }
 
   /** Adds a chunk in pieces that fit into their turns. */
-  async #addLong(chunk: Uint8Array): Promise<void> {
+  async #addLong(chunk: Uint8Array, isLent: boolean): Promise<void> {
     for (let rest = chunk; rest.length > 0 && this.#ending === undefined;) {
       const free = this.#streamMs === undefined ? Infinity : this.#turnBytesMax - spent.bytes;
       if (free <= 0) await this.#pause();
       else {
-        this.#add(rest.subarray(0, free));
+        this.#add(rest.subarray(0, free), isLent);
         atTurnEnd.add(resetBudget).add(this.#endTurn);
         rest = rest.subarray(free);
       }
     }
   }
 
-  #add(chunk: Uint8Array): void {
-    const isFirst = this.#chunks.push(this.#copiesChunks ? new Uint8Array(chunk) : chunk) === 1;
+  #add(chunk: Uint8Array, isLent: boolean): void {
+    const isFirst = this.#chunks.push(isLent ? new Uint8Array(chunk) : chunk) === 1;
     if (this.#streamMs !== undefined) spent.bytes += chunk.length + (isFirst ? ENVELOPE_BYTES : 0);
   }
 

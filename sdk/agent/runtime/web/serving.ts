@@ -151,7 +151,7 @@ function checked(value: unknown, handler: Handler): unknown {
 async function failAfterAnswer(response: Response, handler: Handler): Promise<void> {
   const { status } = response;
   const body = response.bodyUsed ? new Uint8Array() : takeContent(response);
-  if (!(body instanceof Uint8Array)) body.cancel();
+  if (!(body instanceof Uint8Array)) void body.cancel();
   // This is what Hono makes of a route that returns nothing, as it may have done after ctx.reply.
   if (status === 404 && body instanceof Uint8Array && host.decode(body) === "404 Not Found") return;
   await handler.sending;
