@@ -175,7 +175,7 @@ test.each([
       node.client.ask(`default/plain/${key.replaceAll(" ", "-")}`, text);
     const owner = ask(path).catch(() => undefined);
     await expect(ask(`/abort/${jobs}`)).rejects.toThrow("the waits of this handler end");
-    (await nextCall()).end("clean");
+    void nextCall().then((call) => call.end("clean"));
     expect((await ask("/cleaned")).text).toBe("clean");
     await owner;
   },

@@ -289,7 +289,7 @@ async function* partsOf(
   // The runtime's own `await` restores no owner, and a read may run the stream's source.
   const { owner } = chain;
   let state: "reading" | "paused" | "ended" = "reading";
-  let cleanup: Promise<void> | void;
+  let cleanup: Promise<void> | undefined;
   // Also ends a read for which the stream has nothing yet. Another handler may call it, by an abort.
   const cancel = (): void => {
     if (state === "ended") return;
@@ -297,7 +297,7 @@ async function* partsOf(
     runFor(owner);
     const cancelled = reader.cancel(signal?.reason);
     chain.owner = caller;
-    if (state === "paused") cleanup = cancelled;
+    if (state === "paused") cleanup = Promise.resolve(cancelled);
     state = "ended";
   };
   signal?.addEventListener("abort", cancel);

@@ -179,9 +179,11 @@ class ResponseSender {
     const { lendsChunks = false } = reader;
     while (this.#ending === undefined) {
       const { chunks } = spent;
-      const limitsCallbacks = this.#hasHead || this.#streamMs === undefined;
-      const isCostly = limitsCallbacks && chunks > 0 && callbacks.count >= TURN_CALLBACKS_MAX;
-      if (chunks >= TURN_CHUNKS_MAX || isCostly) {
+      const isCostly = callbacks.count >= TURN_CALLBACKS_MAX && chunks > 0;
+      if (
+        chunks >= TURN_CHUNKS_MAX ||
+        (isCostly && (this.#hasHead || this.#streamMs === undefined))
+      ) {
         await this.#pause();
         continue;
       }
@@ -197,8 +199,9 @@ class ResponseSender {
         callbacks.count = 0;
         atTurnEnd.add(resetBudget);
       }
-      const chunk = chunkBytes(value);
-      const isLent = lendsChunks && chunk === value;
+      const isBytes = value instanceof Uint8Array;
+      const chunk = isBytes ? value : chunkBytes(value);
+      const isLent = isBytes && lendsChunks;
       if (chunk.length <= this.#turnBytesMax - spent.bytes) this.#add(chunk, isLent);
       else await this.#addLong(chunk, isLent);
     }
