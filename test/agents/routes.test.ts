@@ -36,7 +36,7 @@ const INDEX = `
     stuck: () => fetch(post(cleaning(new Promise(() => {})), AbortSignal.timeout(0))),
     cloned: () => fetch(post(cleaning(1)).clone()),
     again: async (request) => {
-      const proxied = post(request.body);
+      const proxied = post(request.body.pipeThrough(new TransformStream()));
       const copies = [new Request(proxied), new Request(proxied), proxied];
       return new Response((await Promise.all(copies.map((one) => one.text()))).join());
     },
@@ -218,7 +218,7 @@ test.each([
   expect(textOf(call(new Running(code), path))).toMatch(sent);
 });
 
-test("a request whose stream is only a view of bytes can be used again", () => {
+test("a request with a stream can be used again", () => {
   expect(textOf(call(new Running(code), "/again"))).toBe("hi,hi,hi");
 });
 

@@ -127,7 +127,7 @@ const EXPRESSIONS = {
     "(async () => { let ended = false; const reader = new Response((async function* () { try { yield Uint8Array.of(1); } finally { await 0; await 0; ended = true; } })()).body.getReader(); await reader.read(); await reader.cancel(); return ended; })()",
     "new Response((async function* () { yield 'ä'; })()).body.getReader().read().then(({ value }) => [...value])",
     "(() => { const steps = [{ value: 'a' }, { done: 1 }]; return new Response({ [Symbol.asyncIterator]: () => ({ next: async () => steps.shift() }) }).text(); })()",
-    "(async () => { const a = new Request('https://x.example', { method: 'POST', body: ReadableStream.from([Uint8Array.of(65)]), duplex: 'half' }); const clone = a.clone(); return [await new Request(a).text(), a.bodyUsed, await clone.text()]; })()",
+    "(async () => { const a = new Request('https://x.example', { method: 'POST', body: (async function* () { yield 'A'; })(), duplex: 'half' }); const b = new Request(a), clone = b.clone(); return [await b.text(), a.bodyUsed, await clone.text()]; })()",
     "new Blob(['\\ufeffab']).text()",
     "(() => { const h = new Headers([['cookie', 'a=1'], ['Cookie', 'b=2']]); return [h.get('cookie'), ...h]; })()",
     "(async () => { const a = new Response('abc'); a.body; const b = a.clone(); (await a.bytes())[0] = 88; return b.text(); })()",

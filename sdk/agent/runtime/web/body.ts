@@ -42,9 +42,6 @@ export let takeContent: (body: Body) => Uint8Array | ChunkReader;
 /** Signals of requests and responses. Each read rejects after an abort, also if the content has arrived. */
 export const signals = new WeakMap<Body, AbortSignal>();
 
-/** Streams of bytes that are all in memory. A tee of such a stream costs nothing, and hides no source from a cancel. */
-const wholeStreams = new WeakSet<Stream>();
-
 /** Streams of async iterables. `isRaw` is set for a reader that encodes and copies the chunks itself. */
 const iterableStreams = new WeakMap<Stream, { isRaw: boolean }>();
 
@@ -87,7 +84,6 @@ export class Body {
     if (content instanceof Uint8Array)
       this.#stream = abortableStream(whole([content]), signals.get(this));
     else this.#stream = "getReader" in content ? content : content.stream();
-    if (content instanceof Uint8Array || content instanceof Blob) wholeStreams.add(this.#stream);
     // A second reader would take what is left for the whole content.
     if (this.#isUsed && !this.#stream.locked) this.#stream.getReader();
     return this.#stream;
@@ -175,8 +171,9 @@ export class Body {
   }
 
   /**
-   * Returns the content for a second body. Throws if the content was already read. Except for a clone, both bodies share a stream
-   * that is still arriving, and the first reader gets it: an unread branch would keep all chunks, and keep the source from ending.
+   * Returns the content for a second body. Throws if the content was already read. Except for a clone, both bodies share an async
+   * iterable, and the first reader gets it: an unread branch would keep all chunks, and keep a generator from ending.
+   * Other streams are teed, unlike in Node.js, because released programs may send such a request again.
    */
   protected copy(isClone: boolean): unknown {
     if (this.bodyUsed) throw new TypeError("Body is unusable: Body has already been read");
@@ -184,10 +181,8 @@ export class Body {
     if (source === undefined || source instanceof Uint8Array || source instanceof Blob)
       return source;
     const stream = this.body!;
-    const isWhole = wholeStreams.has(stream);
-    if (!isClone && !isWhole) return stream;
+    if (!isClone && iterableStreams.has(stream)) return stream;
     const [mine, other] = stream.tee();
-    if (isWhole) wholeStreams.add(mine).add(other);
     this.#content = this.#stream = mine;
     return other;
   }
