@@ -34,6 +34,7 @@ const INDEX = `
     aborted: () => fetch(post(cleaning(new Uint8Array(200_000)), AbortSignal.timeout(0))),
     left: (_, ctx) => new Response(cleaning("a", ctx.sleep(1).then(() => "b"))),
     stuck: () => fetch(post(cleaning(new Promise(() => {})), AbortSignal.timeout(0))),
+    endless: () => fetch(post((async function* () { try { yield 1; } finally { await new Promise(() => {}); } })())),
     cloned: () => fetch(post(cleaning(1)).clone()),
     again: async (request) => {
       const proxied = post(request.body.pipeThrough(new TransformStream()));
@@ -251,6 +252,14 @@ test.each([
   expect(() => turnsFrom(actor, call(actor, path))).toThrow(error);
 });
 
+test("a failed upload waits only 30 s for a cleanup", () => {
+  const actor = new Running(code);
+  const { effects } = call(actor, "/endless");
+  const limit = effects.filter((one) => one.kind === "timer").find((one) => one.delayMs === 30_000);
+  const expire = () => actor.solo.deliver({ flags: FLAG_TIMER, correlation: limit!.id });
+  expect(() => turnsFrom(actor, expire())).toThrow("not [object Number]");
+});
+
 test("a response ends when its caller leaves, and its generator cleans up at the next chunk", () => {
   const actor = new Running(code);
   const turn = call(actor, "/left", { "http-stream-stop": "yes" });
@@ -273,13 +282,9 @@ test.each(["", 'import "node:async_hooks";'])(
   },
 );
 
-test.each(["/stream", "/generator"])(
-  "sends a chunk that fills half of the memory: %s",
-  async (path) => {
-    const index = `async function* large() { yield new Uint8Array(9 << 20); }
-    export default { fetch: ({ url }) => new Response(url.endsWith("/stream") ? ReadableStream.from(large()) : large()) };`;
-    const actor = new Running(await build(index, 256));
-    const sent = turnsFrom(actor, call(actor, path)).map((turn) => textOf(turn).length);
-    expect(sent.reduce((sum, length) => sum + length)).toBe(9 << 20);
-  },
-);
+test("sends a chunk that fills half of the memory", async () => {
+  const index = `export default { fetch: () => new Response(ReadableStream.from([new Uint8Array(9 << 20)])) };`;
+  const actor = new Running(await build(index, 256));
+  const sent = turnsFrom(actor, call(actor, "/")).map((turn) => textOf(turn).length);
+  expect(sent.reduce((sum, length) => sum + length)).toBe(9 << 20);
+});

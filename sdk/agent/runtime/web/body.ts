@@ -1,7 +1,7 @@
 /** The content that requests and responses have in common. */
 import { openCharacterBytes } from "../../../../src/actors/message/http-parts.ts";
 import { runFor } from "../cancellation.ts";
-import { chain } from "../handlers.ts";
+import { chain, chainHandler } from "../handlers.ts";
 import { host } from "../host.ts";
 import {
   Blob,
@@ -13,7 +13,7 @@ import {
   streamOf,
   withoutBom,
 } from "./blob.ts";
-import type { ChunkReader } from "./chunk-reader.ts";
+import { type ChunkReader, untilClean } from "./chunk-reader.ts";
 import { Headers, valuesOf } from "./headers.ts";
 import { type Bytes, chunkBytes, type Client, LongBody, whole } from "./http-call.ts";
 import { formOf, multipart, parametersOf } from "./multipart.ts";
@@ -42,8 +42,7 @@ export let takeContent: (body: Body) => Uint8Array | ChunkReader;
 /** Signals of requests and responses. Each read rejects after an abort, also if the content has arrived. */
 export const signals = new WeakMap<Body, AbortSignal>();
 
-/** Streams of async iterables. `isRaw` is set for a reader that encodes and copies the chunks itself. */
-const iterableStreams = new WeakMap<Stream, { isRaw: boolean }>();
+const iterableStreams = new WeakSet<Stream>();
 
 /** The content of a request or response. It can be read only once. */
 export class Body {
@@ -97,8 +96,8 @@ export class Body {
     return stream.locked === true || (stream[READABLE]?.isDisturbed ?? stream._disturbed) === true;
   }
 
-  /** Reads the content. A body that is still arriving comes in parts. A caller that `borrows` them is done with each part before it reads the next. */
-  parts(client?: Client, borrows = false): readonly Bytes[] | AsyncGenerator<Bytes> {
+  /** Reads the content. A body that is still arriving comes in parts. */
+  parts(client?: Client): readonly Bytes[] | AsyncGenerator<Bytes> {
     if (this.bodyUsed) throw new TypeError("Body is unusable: Body has already been read");
     const content = this.#stream ?? this.#content;
     if (content === undefined) return [];
@@ -106,7 +105,7 @@ export class Body {
     const signal = signals.get(this);
     signal?.throwIfAborted();
     if (content instanceof Uint8Array) return [content];
-    return content instanceof LongBody ? content.parts(client) : partsOf(content, signal, borrows);
+    return content instanceof LongBody ? content.parts(client) : partsOf(content, signal);
   }
 
   bytes(): Promise<Bytes> {
@@ -131,7 +130,7 @@ export class Body {
     };
     let open = new Uint8Array();
     // The program's own streams may cut a character.
-    for await (const part of this.parts(undefined, true)) {
+    for await (const part of this.parts()) {
       const bytes = joined([open, part]);
       const end = bytes.length - openCharacterBytes(bytes);
       write(bytes.subarray(0, end));
@@ -195,7 +194,7 @@ export class Body {
       body.#isUsed = true;
       if (content instanceof Uint8Array) return content;
       if (content instanceof Blob) return contentOf(content);
-      return content instanceof LongBody ? content.reader() : readerOf(content, true);
+      return content instanceof LongBody ? content.reader() : readerOf(content);
     };
   }
 }
@@ -203,7 +202,6 @@ export class Body {
 /** Gives bytes that nothing else references, as Node.js does, because a generator may refill its buffer. */
 function streamFrom(source: AsyncIterable<unknown>): Stream {
   const steps = source[Symbol.asyncIterator]();
-  const mode = { isRaw: false };
   let isCancelled = false;
   const stream = newStream({
     // `then` restores the handler for which the code works. The runtime's own `await` would not.
@@ -211,14 +209,14 @@ function streamFrom(source: AsyncIterable<unknown>): Stream {
       Promise.resolve(steps.next()).then(({ done, value }: IteratorResult<unknown, unknown>) => {
         if (isCancelled) return;
         if (done) controller.close();
-        else controller.enqueue((mode.isRaw ? value : ownChunk(value)) as Bytes);
+        else controller.enqueue(ownChunk(value) as Bytes);
       }),
     async cancel(reason) {
       isCancelled = true;
       await steps.return?.(reason);
     },
   });
-  iterableStreams.set(stream, mode);
+  iterableStreams.add(stream);
   return stream;
 }
 
@@ -229,19 +227,18 @@ function ownChunk(chunk: unknown): unknown {
 }
 
 /** Locks the stream. Its source is cancelled for the owner of the code that calls `cancel`. */
-function readerOf(stream: Stream, borrows: boolean): ChunkReader {
+function readerOf(stream: Stream): ChunkReader {
   const reader = stream.getReader();
-  const mode = iterableStreams.get(stream);
-  if (mode !== undefined) mode.isRaw = borrows;
+  const isOfIterable = iterableStreams.has(stream);
   return {
-    lendsChunks: true,
+    lendsChunks: !isOfIterable,
     read: reader.read.bind(reader),
     cancel: (reason) => {
       // A paused generator begins its `finally` in the job after this one, which restores the owner.
       void Promise.resolve().then(() => undefined);
       const cleanup = reader.cancel(reason).catch(() => undefined);
       // Other streams may never finish: the branch of a tee waits for the other branch.
-      return mode && cleanup;
+      return isOfIterable ? cleanup : undefined;
     },
   };
 }
@@ -274,15 +271,15 @@ function abortableStream(content: Bytes, signal: AbortSignal | undefined): Strea
 async function* partsOf(
   content: Blob | Stream,
   signal: AbortSignal | undefined,
-  borrows: boolean,
 ): AsyncGenerator<Bytes> {
   if (content instanceof Blob) {
     yield await content.bytes();
     return;
   }
-  const reader = readerOf(content, borrows);
+  const reader = readerOf(content);
   // The runtime's own `await` restores no owner, and a read may run the stream's source.
   const { owner } = chain;
+  const handler = chainHandler();
   let state: "reading" | "paused" | "ended" = "reading";
   let cleanup: Promise<void> | undefined;
   // Also ends a read for which the stream has nothing yet. Another handler may call it, by an abort.
@@ -292,7 +289,7 @@ async function* partsOf(
     runFor(owner);
     const cancelled = reader.cancel(signal?.reason);
     chain.owner = caller;
-    if (state === "paused") cleanup = Promise.resolve(cancelled);
+    if (state === "paused") cleanup = cancelled;
     state = "ended";
   };
   signal?.addEventListener("abort", cancel);
@@ -311,7 +308,7 @@ async function* partsOf(
     signal?.removeEventListener("abort", cancel);
     // Lets the source clean up after a bad chunk, or a failed upload.
     cancel();
-    await cleanup;
+    if (cleanup !== undefined) await untilClean(handler, cleanup);
   }
 }
 

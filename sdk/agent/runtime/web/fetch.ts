@@ -180,15 +180,7 @@ async function call(handler: Handler, input: unknown, options?: RequestOptions):
   let lines = `${linesOf(request.headers)}${PARTS_HEADER}: yes\r\n`;
   if (redirect !== "follow") lines += `${REDIRECT_HEADER}: ${redirect}\r\n`;
   const exchange = new Call(handler, server, signal);
-  const body = request.parts(undefined, true);
-  let answer: HttpMessage;
-  try {
-    answer = await exchange.request({ line: `${method} ${url}`, lines, body });
-  } catch (error) {
-    // Waits for the source's cleanup, because the error may fail the handler.
-    if ("return" in body) await body.return(undefined);
-    throw error;
-  }
+  const answer = await exchange.request({ line: `${method} ${url}`, lines, body: request.parts() });
   const location = answer.headers.get("location");
   const isLong = REST_HEADER in answer.own;
   if (redirect === "error" && location !== undefined && REDIRECT_STATUSES.has(answer.status)) {

@@ -307,7 +307,7 @@ export class LongBody {
         const part = await this.#next(`${PARTS_HEADER}: yes\r\n`);
         return { done: part.length === 0, value: part };
       },
-      cancel: () => this.#end(),
+      cancel: () => void this.#end(),
     };
   }
 

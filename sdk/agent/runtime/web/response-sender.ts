@@ -29,7 +29,7 @@ import { host } from "../host.ts";
 import { nodeHeader } from "../requests.ts";
 import { Wait } from "../waits.ts";
 import { joined } from "./blob.ts";
-import type { ChunkReader } from "./chunk-reader.ts";
+import { type ChunkReader, untilClean } from "./chunk-reader.ts";
 import { chunkBytes } from "./http-call.ts";
 import { callbacks } from "./streams/keys.ts";
 
@@ -143,7 +143,7 @@ class ResponseSender {
       this.#end({ error });
     }
     const ending = this.#ending;
-    let cleanup: Promise<void> | void = undefined;
+    let cleanup: Promise<void> | undefined;
     if (ending !== undefined) {
       // The turn may belong to another handler.
       runFor(this.#handler);
@@ -160,7 +160,7 @@ class ResponseSender {
         write(this.#handler, draftOf("", INFORM, options));
       } else {
         // The failure would cut the cleanup off. After any other ending, the cleanup continues.
-        if (!this.#isReading) await cleanup;
+        if (cleanup !== undefined && !this.#isReading) await untilClean(this.#handler, cleanup);
         if (this.#hasHead) await nextTurn(this.#handler);
       }
       throw ending.error;

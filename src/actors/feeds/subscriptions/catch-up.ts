@@ -28,7 +28,7 @@ export interface CatchUpPorts extends ScanPorts {
 }
 
 interface Lane {
-  waiting: Reader[];
+  readonly waiting: Map<WholeMessages, Reader>;
   readonly scannedMs: Map<number, number>;
   scan?: SharedScan | undefined;
 }
@@ -69,6 +69,11 @@ export class CatchUps {
     }
   }
 
+  /** Frees a subscriber that has left, so that clients which give up and connect again don't pile up during a long scan. */
+  forget(subscriber: WholeMessages): void {
+    for (const { waiting } of this.#lanes.values()) waiting.delete(subscriber);
+  }
+
   published(frame: CommittedMessages): void {
     for (const { scan } of this.#lanes.values()) scan?.backlog.push(frame);
   }
@@ -76,15 +81,15 @@ export class CatchUps {
   #enqueue(reader: Reader, behind: number): void {
     let framesMax = FIRST_LANE_FRAMES;
     while (framesMax < behind) framesMax *= LANE_FACTOR;
-    const lane = this.#lanes.getOrInsert(framesMax, { waiting: [], scannedMs: new Map() });
-    // Clients that give up and connect again must not pile up during a long scan.
-    lane.waiting = [...lane.waiting.filter(({ subscriber }) => !subscriber.hasLeft), reader];
+    const lane = this.#lanes.getOrInsert(framesMax, { waiting: new Map(), scannedMs: new Map() });
+    lane.waiting.set(reader.subscriber, reader);
     if (lane.scan === undefined) void this.#serve(lane);
   }
 
   async #serve(lane: Lane): Promise<void> {
-    while (lane.waiting.length > 0) {
-      lane.scan = new SharedScan(lane.waiting.splice(0), lane.scannedMs, this.#ports);
+    while (lane.waiting.size > 0) {
+      lane.scan = new SharedScan(lane.waiting.values(), lane.scannedMs, this.#ports);
+      lane.waiting.clear();
       await lane.scan.run();
     }
     lane.scan = undefined;

@@ -79,7 +79,7 @@ export class SharedScan {
    * `scannedMs` has the time of each partition's newest frame that this scan or an earlier one has read. A concurrent
    * scan must not share it: that one may read frames which are newer than those in this backlog.
    */
-  constructor(readers: readonly Reader[], scannedMs: Map<number, number>, ports: ScanPorts) {
+  constructor(readers: Iterable<Reader>, scannedMs: Map<number, number>, ports: ScanPorts) {
     this.#readers = new Set(readers);
     this.#scannedMs = scannedMs;
     this.#ports = ports;
@@ -171,6 +171,7 @@ export class SharedScan {
   }
 
   async #deliver(frame: Frame, readers: Iterable<Reader>): Promise<void> {
+    this.#offers += frame.byPrefix.get("")?.length ?? 0;
     let full = [...readers];
     while (full.length > 0) {
       const offered = full;
@@ -189,12 +190,14 @@ export class SharedScan {
   async #drain(readers: readonly Reader[]): Promise<void> {
     const { clock } = this.#ports;
     const [full, sinceMs] = [new Set(readers), clock.monotonicMs()];
-    if (this.#patienceMs > 0) {
+    const patienceMs = this.#patienceMs;
+    if (patienceMs > 0) {
       const drained = readers.map((each) =>
         each.subscriber.drained().then(() => full.delete(each)),
       );
-      await withTimeout(this.#patienceMs, Promise.all(drained));
-      this.#patienceMs -= clock.monotonicMs() - sinceMs;
+      await withTimeout(patienceMs, Promise.all(drained));
+      // Waits that overlap count once.
+      this.#patienceMs = Math.min(this.#patienceMs, patienceMs - (clock.monotonicMs() - sinceMs));
     }
     for (const reader of full) this.#release(reader, "full");
   }

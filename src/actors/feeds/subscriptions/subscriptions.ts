@@ -73,6 +73,7 @@ export class Subscriptions implements FrameWatcher {
     const leave = (): void => {
       subscriber.hasLeft = true;
       this.subscribers.remove(subscriber);
+      this.catchUps.forget(subscriber);
       if (this.catchingUp.delete(subscriber)) this.wake();
       this.observeWhileWatched();
     };
