@@ -307,7 +307,9 @@ export class LongBody {
         const part = await this.#next(`${PARTS_HEADER}: yes\r\n`);
         return { done: part.length === 0, value: part };
       },
-      cancel: () => void this.#end(),
+      cancel: (): undefined => {
+        this.#end();
+      },
     };
   }
 
