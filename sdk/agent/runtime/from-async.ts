@@ -4,6 +4,7 @@ type Mapper = (item: unknown, index: number) => unknown;
 type FromAsync = (items: Items, map?: Mapper, self?: unknown) => Promise<unknown[]>;
 
 const nativeFromAsync = Reflect.get(Array, "fromAsync") as FromAsync;
+const ELEMENT = { writable: true, enumerable: true, configurable: true };
 
 async function fromAsync(
   this: ArrayConstructor | undefined,
@@ -11,15 +12,17 @@ async function fromAsync(
   ...optional: [map?: Mapper, self?: unknown]
 ): Promise<unknown[]> {
   const [map, self] = optional;
-  const isIterable = Boolean(items[Symbol.asyncIterator] ?? items[Symbol.iterator]);
+  const openAsync = items[Symbol.asyncIterator];
+  const open: (() => unknown) | undefined = openAsync ?? items[Symbol.iterator];
   // The engine reads array-like objects, and rejects an invalid function.
-  if (!isIterable || (map !== undefined && typeof map !== "function"))
+  if (!open || (map !== undefined && typeof map !== "function"))
     return nativeFromAsync.call(this, items, map, self);
   const result: unknown[] = typeof this === "function" ? new this() : [];
   let length = 0;
-  for await (const item of items as AsyncIterable<unknown>) {
-    result[length] = map === undefined ? item : await map.call(self, item, length);
-    length++;
+  const source: Items = { [openAsync ? Symbol.asyncIterator : Symbol.iterator]: open.bind(items) };
+  for await (const item of source as AsyncIterable<unknown>) {
+    const value = map === undefined ? item : await map.call(self, item, length);
+    Object.defineProperty(result, length++, { value, ...ELEMENT });
   }
   result.length = length;
   return result;
