@@ -255,6 +255,7 @@ export function testCancellation(node: KitNode, jobs: Jobs): void {
       "using",
       "inline",
       "loop",
+      "unclosable",
       "aborted",
     );
   test.each(cutOff)(

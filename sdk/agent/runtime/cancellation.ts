@@ -155,12 +155,15 @@ function passOn(shield: Shield | undefined, isRejection: boolean): void {
 export function closeFor<T>(owner: Handler | Shield | undefined, close: () => T): T {
   const shield = shieldOf(owner);
   const last = shield?.last;
-  const closed = close();
-  if ((last === "rejected" || last === "threw") && isNative(closed)) {
-    const restore = (): void => void (shield!.last = last);
-    nativeThen.call(closed, restore, restore);
+  if (last !== "rejected" && last !== "threw") return close();
+  const restore = (): void => void (shield!.last = last);
+  let closed: T | undefined;
+  try {
+    return (closed = close());
+  } finally {
+    if (isNative(closed)) nativeThen.call(closed, restore, restore);
+    else restore();
   }
-  return closed;
 }
 
 type Steps = Record<string, ((...args: unknown[]) => unknown) | undefined>;
