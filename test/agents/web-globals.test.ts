@@ -21,6 +21,8 @@ const closing = (consumer: string, sources = "Object.values(sources)"): string =
     *rejecting(log) { try { yield Promise.reject("in value"); } finally { log.push("closed"); throw "in finally"; } },
     finite: (log, count = 0) => steps(log, async () => ({ value: 1, done: count++ > 0 })),
     broken: (log) => steps(log, () => Promise.reject("in next")),
+    primitive: (log) => steps(log, async () => 1),
+    unreadable: (log) => steps(log, async () => ({ get value() { throw "in getter"; } })),
   };
   return Promise.all(${sources}.map(async (source) => {
     const log = [];
@@ -60,6 +62,21 @@ const EXPRESSIONS = {
     ),
     "Promise.all([Array.fromAsync({ length: 1, 0: Promise.resolve(1) }), Array.fromAsync('ab', async function (c, i) { return c + i + this.x; }, { x: 2 }), (class extends Array { x = 1; }).fromAsync([1]).then((a) => [a.x, a]), Array.fromAsync.length])",
     "Array.fromAsync([], null)",
+    "Array.fromAsync.call(function () { return Object.defineProperty({}, 0, { configurable: true }); }, [1])",
+    ...[
+      "try { const job = id; keep(() => job); throw 1; } catch {}",
+      "try { for (const job of [id]) { keep(() => job); throw 1; } } catch {}",
+      "try { for await (const job of [id]) { keep(() => job); await Promise.reject(); } } catch {}",
+      "try { switch (1) { case 1: class Job { static id = id; } keep(() => Job.id); throw 1; } } catch {}",
+      "try { function job() {} job.id = id; keep(() => job.id); throw 1; } finally { continue; }",
+      "try { throw id; } catch (job) { keep(() => job); throw 1; } finally { continue; }",
+      "try { const job = id; keep(() => job); return; } finally { continue; }",
+      "{ let job = id; keep(() => job); try { throw 1; } catch { job += 1; } finally { job += 2; } }",
+      "for (let job = 0; job < 2; job++) { keep(() => job); continue; }",
+    ].map(
+      (body) =>
+        `(async () => { const all = [], keep = (read) => all.push(read); for (const id of 'ab') ${body} return all.map((read) => read()); })()`,
+    ),
     "[{ ...'abc' }, { 0: 1, 2: 2, ...'😀' }, { ...'', ...1, ...1n, ...true, ...null, ...undefined, ...Symbol() }, Object.keys({ ...('x'.repeat(9000) + 'y'.repeat(9000)) }).length]",
     "[Uint8Array, Int16Array, Float32Array].flatMap((To) => [Uint8Array, Uint16Array, Float64Array].flatMap((From) => [0, 1, 3].map((at) => { const { buffer } = Uint8Array.from({ length: 32 }, (_, i) => i + 1); new To(buffer).set(new From(buffer, 0, 3), at); return new Uint8Array(buffer).join(); })))",
     "(() => { const a = new BigInt64Array(2); a.set(new Uint8Array(a.buffer, 0, 1)); })()",

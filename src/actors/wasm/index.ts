@@ -28,7 +28,7 @@ export { pythonAdapter } from "./python/python-adapter.ts";
 export { PythonGuest } from "./python/python-guest.ts";
 export { HOST_FUNCTION_NAMES, HOST_OBJECT, indexOf } from "./quickjs/host-function-names.ts";
 export { readQuickJs } from "./quickjs/interpreter.ts";
-export { patchQuickJs } from "./quickjs/patches.ts";
+export { patchQuickJs, QUICKJS_PATCHES_TEXT } from "./quickjs/patches.ts";
 export { quickJsAdapter } from "./quickjs/quickjs-adapter.ts";
 export { QUICKJS_EXPORT_NAMES, STRIP_SOURCE } from "./quickjs/quickjs-exports.ts";
 export { PROGRAM_FILE, QuickJsGuest } from "./quickjs/quickjs-guest.ts";

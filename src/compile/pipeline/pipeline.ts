@@ -33,7 +33,7 @@ import {
   type SandboxObservation,
   type SandboxRequest,
 } from "./sandbox.ts";
-import { runStaticStage } from "./static-stage.ts";
+import { plainSha256Of, runStaticStage } from "./static-stage.ts";
 import { PAGE_BYTES } from "../../base/quantities/units.ts";
 
 export type DeployAgentLimits = Pick<
@@ -48,7 +48,7 @@ export interface DeployNodeLimits extends TopLevelLimits {
 /** A module that has passed all checks, and the data that a node needs to run the module. */
 export interface DeployedCode {
   readonly module: RewrittenModule;
-  /** Hash of the module before it was rewritten. */
+  /** Hash of the module before it was rewritten, and of the patches that were applied to it. */
   readonly plainSha256: string | undefined;
   readonly guestKind: GuestKind;
   /** The initial memory of instances, as a blob. Undefined if each instance runs the module's initialisation. */
@@ -158,7 +158,7 @@ export function deployPipeline(
       sourceMap: program?.sourceMap,
       exportsState: EXPORTING.some((name) => exported.includes(name)),
       importsState: IMPORTING.some((name) => exported.includes(name)),
-      plainSha256: createHash("sha256").update(bytes).digest("hex"),
+      plainSha256: plainSha256Of(bytes, guestKind),
       migrations: seen.migrations,
       importsTimers: exported.includes("importTimers"),
       features: featuresOf(exported, module.info),

@@ -1,4 +1,4 @@
-import { hash } from "node:crypto";
+import { createHash } from "node:crypto";
 import type { Finding } from "../../base/errors.ts";
 import { nearest } from "../../base/config/nearest.ts";
 import {
@@ -16,6 +16,7 @@ import {
   tryRewriteModule,
   unwrapComponent,
   patchQuickJs,
+  QUICKJS_PATCHES_TEXT,
 } from "../../actors/wasm/index.ts";
 import type { GuestKind } from "../../actors/agent/index.ts";
 
@@ -58,6 +59,11 @@ export function runStaticStage(
   return { findings: all, module: passed, guestKind: "component" };
 }
 
+export function plainSha256Of(bytes: Uint8Array, guestKind: GuestKind): string {
+  const patches = guestKind === "quickjs" ? QUICKJS_PATCHES_TEXT : "";
+  return createHash("sha256").update(bytes).update(patches).digest("hex");
+}
+
 /**
  * Cache of rewritten interpreters. Most agents have the same limits, and rewriting takes longer than the rest of a
  * deployment. The key includes the interpreter's hash, because `npm run python` can replace the interpreter while the node runs.
@@ -86,7 +92,7 @@ function rewriteInterpreter(
   guestKind: GuestKind,
   exports: readonly string[],
 ): StaticOutcome {
-  const plainSha256 = hash("sha256", bytes);
+  const plainSha256 = plainSha256Of(bytes, guestKind);
   const known = interpreters.get(interpreterKey(plainSha256, limits));
   if (known !== undefined) return { findings: [], module: known, guestKind };
   const isQuickJs = guestKind === "quickjs";

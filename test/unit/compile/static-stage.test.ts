@@ -1,6 +1,7 @@
+import { hash } from "node:crypto";
 import { expect, test } from "vitest";
 import { readQuickJs } from "../../../src/actors/wasm/quickjs/interpreter.ts";
-import { runStaticStage } from "../../../src/compile/pipeline/static-stage.ts";
+import { plainSha256Of, runStaticStage } from "../../../src/compile/pipeline/static-stage.ts";
 import { agentBuilder } from "../../support/wasm-builder.ts";
 
 const LIMITS = { tableElementsMax: 10_000, callDepthMax: 2000, moduleBytesMax: 10_000_000 };
@@ -28,4 +29,10 @@ test("rewrites an interpreter again after it was replaced", () => {
   };
   expect(exportsOf("before")).toContain("before");
   expect(exportsOf("after")).toContain("after");
+});
+
+test("distinguishes QuickJS from the unpatched one of stored revisions, and keeps the hash of other modules", () => {
+  const bytes = readQuickJs();
+  expect(plainSha256Of(bytes, "quickjs")).not.toBe(hash("sha256", bytes));
+  expect(plainSha256Of(bytes, "core")).toBe(hash("sha256", bytes));
 });

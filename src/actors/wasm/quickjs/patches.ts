@@ -1,7 +1,6 @@
 /**
  * Binary patches to the precompiled QuickJS module. A deployment stores the changed module, so a replay never meets a later patch.
- * But a deployment that changes only limits runs the newly patched code on existing actors' memory. So a patch must accept any memory that earlier code has left,
- * and keep the numbers of the functions.
+ * A patch must keep the numbers of the functions, because an upgrade copies exports from the unpatched module to a stored one.
  *
  * Code is hexadecimal, with a space between instructions. `wasm-dis` shows each function under the number in its comment.
  */
@@ -24,6 +23,7 @@ const RESUME_NEXT = "2000 2002 10e905";
 /** Opcodes of QuickJS's bytecode, as operands of `i32.const`. */
 const OP = {
   undefined: "06",
+  true: "0a",
   drop: "0e",
   dup1: "12",
   dup3: "14",
@@ -32,16 +32,24 @@ const OP = {
   rot4l: "1f",
   rot5l: "20",
   throw: "30",
+  ifTrue: "e900",
   goto: "ea00",
   catch: "eb00",
+  leaveScope: "ba01",
 } as const;
 
 /** Calls `emit_op` in the parser of statements. */
 const emit = (...ops: (keyof typeof OP)[]): string =>
   ops.map((op) => `2000 280260 41${OP[op]} 10a705`).join(" ");
-/** Emits a `catch` with a new label. `CATCH_LABEL` places that label. */
-const CATCH = `2000 41${OP.catch} 417f 10f007 2102`;
-const CATCH_LABEL = "2000 2002 10ab05";
+/** Emits a jump to a new label. `LABEL` places that label. */
+const forward = (op: keyof typeof OP): string => `2000 41${OP[op]} 417f 10f007 2102`;
+const LABEL = "2000 2002 10ab05";
+/** `for (scope = first; scope < scope_count; scope++) emit leave_scope(scope)`. It closes only variables that a closure captures. */
+const LEAVE_TRY = [
+  "2008 2109 0340 2009 2000 280260 28028801 48 0440",
+  `${emit("leaveScope")} 2000 280260 41f001 6a 2009 10a805`,
+  "2009 4101 6a 2109 0c01 0b 0b",
+].join(" ");
 
 const PATCHES: readonly Patch[] = [
   // JS_CallInternal ($80) tests a debugging flag before each instruction of a program. The host never sets it, so the test becomes 0.
@@ -76,12 +84,12 @@ const PATCHES: readonly Patch[] = [
     at: "41ff00 41fe00 2006 1b 2102 0b 2005 280200 2002 10a705",
     to: [
       "2006 0440", // if (is_async): iterator next mark
-      `${emit("drop")} ${CATCH}`, // iterator next catch
+      `${emit("drop")} ${forward("catch")}`, // iterator next catch
       `2000 41${OP.goto} 2007 10f007 1a`, // Jumps into the loop.
-      `${CATCH_LABEL} ${emit("rot3r")}`, // error iterator next
-      `${CATCH} ${emit("dup3")}`, // error iterator next catch iterator next catch
+      `${LABEL} ${emit("rot3r")}`, // error iterator next
+      `${forward("catch")} ${emit("dup3")}`, // error iterator next catch iterator next catch
       "2000 4101 4100 10ef07", // emit_iterator_close awaits, as for `break`: error iterator next catch
-      `${emit("drop", "undefined")} ${CATCH_LABEL}`, // error iterator next ignored_error
+      `${emit("drop", "undefined")} ${LABEL}`, // error iterator next ignored_error
       `${emit("drop", "drop", "drop", "throw")} 0b`,
     ].join(" "),
   },
@@ -93,8 +101,16 @@ const PATCHES: readonly Patch[] = [
     from: "2004 4114 10a705 2002 280200 410e 10a705",
     to: emit("undefined", "rot4l", "perm4", "dup3", "drop", "drop", "dup1"),
   },
-  // It returns after the `await`: iterator next catch result
-  { at: "4100 10a805 2002 280200 418a01 10a705", to: emit("rot5l", "drop", "perm4") },
+  // It returns only if the result has a value.
+  {
+    at: "418a01 10a705 2002 280200 418201 10a705",
+    to: [
+      forward("ifTrue"), // undefined next catch iterator value
+      emit("rot5l", "drop", "perm4"), // iterator next catch value
+      `2000 41${OP.goto} 2014 10f007 1a`, // Jumps to the body.
+      `${LABEL} ${emit("drop", "true")}`, // undefined next catch iterator done
+    ].join(" "),
+  },
   // A synchronous iterator whose value rejects must still be closed, which is the job of js_async_from_sync_iterator_next ($740). Adds
   // `if (!done && magic != RETURN && JS_PromiseState(value) != FULFILLED) resolve_reject[1] = JS_NewCFunctionData(unwrap, magic 1, sync_iter)`,
   // and frees that function after `perform_promise_then`.
@@ -113,6 +129,16 @@ const PATCHES: readonly Patch[] = [
     from: "2000 2001 2000 2005 290300 10b903",
     to: "2004 0440 2000 2001 1024 2000 2005 290300 4101 108901 1a 0f 0b 2000 2001 2000 2005 290300 10b903",
   },
+
+  // Closures of different iterations share a block's variable unless it is closed when the block is left. A throw doesn't close it.
+  // The parser of `try` (in $987) now notes the number of the first scope in the statement: `first = scope_count`.
+  { at: "109208 2104 2000 109208 2106", to: "2000 280260 28028801 2108" },
+  // It closes these scopes where `catch` begins.
+  { at: "10a105 1a 2000 2002 10ab05", to: LEAVE_TRY },
+  // It does the same for `finally`, which can continue a loop after a throw or a `return`.
+  { at: "2000 280218 4144 47 0440 2001 280200 2104 0c01 0b", to: LEAVE_TRY },
+  // `continue` doesn't close the variables of a `for (let …; …; …)`. Adds `break_entry.scope_level = block_scope_level`.
+  { at: "2204 28027c 360230", to: "2003 200a 360230" },
 
   // JS_CopyDataProperties ($117) ignores all primitives, so the spread of a string gives an empty object. For a string or rope, adds
   // `source = JS_ToObject(source); result = JS_CopyDataProperties(…) - JS_IsException(source); JS_FreeValue(source); return result`.
@@ -153,6 +179,9 @@ const PATCHES: readonly Patch[] = [
   { at: "2005 2003 6b 4103 4e 0440", to: "200a 0d0a" },
   { at: "2002 4120 6b 4160 4d 0440", to: "200a 0d0a" },
 ];
+
+/** Distinguishes interpreters with different patches. One of them must not replay the turns of another. */
+export const QUICKJS_PATCHES_TEXT: string = JSON.stringify(PATCHES);
 
 const bytesOf = (code: string): Buffer => Buffer.from(code.replaceAll(" ", ""), "hex");
 
