@@ -140,7 +140,7 @@ export async function onMessage({ text, headers, bytes }, ctx) {
         else if (argument === "retried") await (async () => { let last; for (const step of [undo, undo]) try { return await step(); } catch (error) { last = error; } throw last; })();
         else if (argument === "aborted") await (async () => { for (;;) try { return await ctx.ask("default/absent/x", ""); } catch { ctx.signal.throwIfAborted(); } })();
         else if (argument === "loop") for await (const _ of [1]) await undo();
-        else if (argument === "unclosable") for await (const _ of { [Symbol.asyncIterator]: () => ({ next: async () => ({}), return() { throw name; } }) }) await undo();
+        else if (argument === "unclosable") for await (const _ of { [Symbol.asyncIterator]: () => ({ next: async () => ({}), return: () => JSON.parse("") }) }) await undo();
         else if (argument === "inline") { using _ = null; await undo(); }
         else if (argument === "settled") throw (await Promise.allSettled([undo()]))[0].reason;
         else if (argument === "using") await (async () => { using _ = null; await undo(); })();
