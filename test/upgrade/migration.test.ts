@@ -47,6 +47,7 @@ async function viewOf(node: Node) {
     ...actor,
     address: actor["address"],
     frame: 0,
+    lastActiveMs: 0,
     memoryBytes: 0,
     restorableUntilMs: 0,
     turnFrame: 0,

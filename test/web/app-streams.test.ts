@@ -32,7 +32,7 @@ const cleanUp = (ctx) => cleaned.resolve(fetch(ctx.config("model")).then((respon
 async function* gated(ctx, chunk) {
   try { begun.resolve(); await gate.promise; yield chunk; } finally { cleanUp(ctx); await cleaned.promise; await ctx.sleep(1); }
 }
-const upload = (ctx, body) => fetch(new Request(ctx.config("model"), { method: "POST", body, signal: stop.signal })).catch(() => cleaned.promise);
+const upload = (ctx, body) => fetch(ctx.config("model"), { method: "POST", body, signal: stop.signal }).catch(() => cleaned.promise);
 export async function onMessage(message, ctx) {
   const path = message.headers["http-path"] ?? message.text;
   let n = 0;
