@@ -2,6 +2,7 @@
  * Chooses the limits that a manifest leaves open and that depend on the upload. A source that is already deployed keeps the
  * defaults of an earlier release, because other limits would make a new version.
  */
+import { isDeepStrictEqual } from "node:util";
 import {
   type AgentLimits,
   type AgentManifest,
@@ -64,7 +65,10 @@ export function withChosenLimits(
   });
   if (choice?.earlier === undefined) return complete(manifest);
   const [earlier, deployed] = [complete(choice.earlier), deployedWith(choice, sourceSha256s)];
-  return JSON.stringify(earlier) === JSON.stringify(deployed) ? earlier : complete(manifest);
+  // A manifest that was read from storage has its keys in another order, and no undefined values.
+  const stored = (one: AgentManifest): unknown => JSON.parse(JSON.stringify(one));
+  const isSame = deployed !== undefined && isDeepStrictEqual(stored(earlier), stored(deployed));
+  return isSame ? earlier : complete(manifest);
 }
 
 /** `limits` are the manifest's, and `sourceSha256s` the hashes that any release would have stored for the upload. */

@@ -1,7 +1,15 @@
 import { expect, test } from "vitest";
-import { compileManifest } from "../../../../src/actors/agent/manifest.ts";
+import {
+  readRevision,
+  type RevisionRecord,
+  writeRevision,
+} from "../../../../src/actors/agent/agent-records.ts";
+import { compileManifest, withoutLargeContents } from "../../../../src/actors/agent/manifest.ts";
 import { loadConfig } from "../../../../src/base/config/config.ts";
-import { defaultPagesOf } from "../../../../src/compile/pipeline/chosen-limits.ts";
+import {
+  defaultPagesOf,
+  withChosenLimits,
+} from "../../../../src/compile/pipeline/chosen-limits.ts";
 import { manifest } from "../../../support/wire.ts";
 
 const TOO_MUCH = expect.objectContaining({ code: "INVALID_MANIFEST" }) as Error;
@@ -37,4 +45,22 @@ test.each([
     { manifest: compileManifest(manifest("a", `{limits: {memoryPagesMax: ${had}}}`), limits) },
   ];
   expect(defaultPagesOf({ choosesMemory: true, choosesFuel: true, deployed }, limits)).toBe(pages);
+});
+
+test("an unchanged deployment keeps the small contents of an earlier release", () => {
+  const { limits } = loadConfig({ sets: [] });
+  const text = manifest("a");
+  const [today, earlier] = [
+    compileManifest(text, limits),
+    withoutLargeContents(text, limits, false)!,
+  ];
+  const deployed = [
+    readRevision(writeRevision({ manifest: earlier, sourceSha256: "same" } as RevisionRecord)),
+  ];
+  const choice = { choosesMemory: true, choosesFuel: true, deployed, earlier };
+  const { memoryPagesMax, fuelPerMessage } = today.limits;
+  const chosen = (source: string) =>
+    withChosenLimits(choice, today, { memoryPagesMax, fuelPerMessage }, [source]);
+  expect([chosen("same"), chosen("edited")]).toEqual([earlier, today]);
+  expect(earlier).not.toEqual(today);
 });
