@@ -28,7 +28,9 @@ const INDEX = `
     try { yield* chunks; } finally { await fetch("http://a.test/first"); await fetch("http://a.test/second"); }
   }
   const post = (body, signal) => new Request("http://a.test", { method: "POST", body, signal });
+  const early = new Response(new Blob(["early"]).stream()).text();
   const routes = {
+    early: async () => new Response(await early),
     badAnswer: () => new Response(cleaning(1)),
     badUpload: () => fetch(post(cleaning(1))),
     aborted: () => fetch(post(cleaning(new Uint8Array(200_000)), AbortSignal.timeout(0))),
@@ -214,6 +216,7 @@ test.each([
   ["/reusedStream", /\r\nABC$/],
   ["/reusedStreamBack", /^ABC$/],
   ["/reusedBack", /^ABC$/],
+  ["/early", /^early$/],
   ["/polyfill", /^hä12$/],
 ])("%s sends each chunk as it was given, and strings as UTF-8", (path, sent) => {
   expect(textOf(call(new Running(code), path))).toMatch(sent);

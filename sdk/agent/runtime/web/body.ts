@@ -1,7 +1,7 @@
 /** The content that requests and responses have in common. */
 import { openCharacterBytes } from "../../../../src/actors/message/http-parts.ts";
 import { runFor } from "../cancellation.ts";
-import { chain, chainHandler } from "../handlers.ts";
+import { chain, chainHandler, isInTurn } from "../handlers.ts";
 import { host } from "../host.ts";
 import {
   Blob,
@@ -279,7 +279,7 @@ async function* partsOf(
   const reader = readerOf(content);
   // The runtime's own `await` restores no owner, and a read may run the stream's source.
   const { owner } = chain;
-  const handler = chainHandler();
+  const handler = isInTurn() ? chainHandler() : undefined;
   let state: "reading" | "paused" | "ended" = "reading";
   let cleanup: Promise<void> | undefined;
   // Also ends a read for which the stream has nothing yet. Another handler may call it, by an abort.
@@ -308,7 +308,7 @@ async function* partsOf(
     signal?.removeEventListener("abort", cancel);
     // Lets the source clean up after a bad chunk, or a failed upload.
     cancel();
-    if (cleanup !== undefined) await untilClean(handler, cleanup);
+    if (cleanup !== undefined && handler !== undefined) await untilClean(handler, cleanup);
   }
 }
 

@@ -17,6 +17,8 @@ export interface ChunkReader {
 export function untilClean(handler: Handler, cleanup: Promise<void>): Promise<void> {
   return new Promise((resolve) => {
     const wait = new Wait(handler, CLEANUP_MS_MAX, false, () => resolve());
+    // Keeps the timer after the handler's end, because a read may outlast it.
+    wait.listen();
     void cleanup.then(() => wait.end());
   });
 }
