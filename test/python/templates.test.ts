@@ -7,7 +7,7 @@ const folderOf = testTemplates("python");
 
 test("a template has code in Python, with the page and the test of both languages", () => {
   expect(readdirSync(folderOf("chat")).sort()).toEqual([
-    ...["agent.py", "agent.test.ts", "agent.yaml", "caxton-test.d.ts", "caxton.pyi"],
+    ...["AGENTS.md", "agent.py", "agent.test.ts", "agent.yaml", "caxton-test.d.ts", "caxton.pyi"],
     ...["model.py", "page.html"],
   ]);
 });
