@@ -93,7 +93,8 @@ export class CallOrder {
     });
   }
 
-  private release(partition: number): void {
+  /** Lets the calls to the partition continue at once. */
+  release(partition: number): void {
     this.flights.delete(partition);
     const calls = this.waiting.get(partition) ?? [];
     this.waiting.delete(partition);

@@ -34,14 +34,14 @@ import type { Clock } from "../base/clock.ts";
 import { afterEffect, CaxtonError } from "../base/errors.ts";
 import type { SeededRandom } from "../base/random.ts";
 import { pause, type Scheduler } from "../base/scheduler.ts";
+import { AbandonedSends } from "./abandoned-sends.ts";
 import { CallOrder } from "./call-order.ts";
 import type { NewestTable } from "./placement/newest-table.ts";
-import {
-  type Answer,
-  isSendOrAsk,
-  type NodeRequests,
-  type PartitionRequestKind,
-  type Transport,
+import type {
+  Answer,
+  NodeRequests,
+  PartitionRequestKind,
+  Transport,
 } from "./transport/node-messages.ts";
 
 /** Time for which a call waits for an owner. An ask has a timeout of its own. */
@@ -76,6 +76,7 @@ export interface RouterPorts {
 export class Router implements PartitionCalls {
   private readonly ports: RouterPorts;
   private readonly order: CallOrder;
+  private readonly abandoned: AbandonedSends;
   private readonly id: number;
   /** Numbers of the tickets of the sends in flight, by partition and the oldest first. */
   private readonly tickets: (Set<number> | undefined)[] = [];
@@ -87,6 +88,7 @@ export class Router implements PartitionCalls {
     this.id = ports.random.nextUint32();
     this.lastTicket = ports.random.below(FIRST_NUMBERS) * NUMBERS_PER_ROUTER;
     this.order = new CallOrder(ports.scheduler);
+    this.abandoned = new AbandonedSends(ports.scheduler);
   }
 
   async send(input: SendInput): Promise<SendResult> {
@@ -98,7 +100,7 @@ export class Router implements PartitionCalls {
     const ticket = hasTicket ? this.newTicket(partition) : undefined;
     try {
       const build = () => ({ partition, version: placement.version, input: withId, ticket });
-      const sent = await this.call("send", partition, CALL_MS_MAX, build);
+      const sent = await this.call("send", partition, CALL_MS_MAX, build, input);
       // If the client chose no id, it can't have sent the message before. A duplicate is then a repeat by this node.
       return input.id === undefined ? { ...sent, duplicate: false } : sent;
     } finally {
@@ -130,11 +132,12 @@ export class Router implements PartitionCalls {
     const timeoutMs = input.timeoutMs ?? ASK_TIMEOUT_DEFAULT_MS;
     const partition = this.partitionOf(input);
     const repeat = { mayHaveEffect: false };
-    const asked = await this.call("ask", partition, timeoutMs, (leftMs, mayHaveEffect) => {
+    const build = (leftMs: number, mayHaveEffect: boolean): NodeRequests["ask"]["request"] => {
       repeat.mayHaveEffect = mayHaveEffect;
       const version = this.ports.placement.version;
       return { partition, version, input: { ...input, id, timeoutMs: leftMs } };
-    });
+    };
+    const asked = await this.call("ask", partition, timeoutMs, build, input);
     if (input.id === undefined) return { ...asked, duplicate: false };
     return asked.duplicate && repeat.mayHaveEffect ? { ...asked, isRepeatedByNode: true } : asked;
   }
@@ -188,14 +191,16 @@ export class Router implements PartitionCalls {
     partition: number,
     timeoutMs: number,
     build: (leftMs: number, mayHaveEffect: boolean) => NodeRequests[K]["request"],
+    message?: SendInput,
   ): Promise<NodeRequests[K]["answer"]> {
     const { clock } = this.ports;
     const endMs = clock.monotonicMs() + timeoutMs;
     const number = this.order.next();
-    const isMessage = isSendOrAsk(kind);
+    const isMessage = message !== undefined;
     if (this.order.mustWait(partition, this.ownerOf(partition)))
       await this.order.wait(partition, number);
     for (let mayHaveEffect = false; ;) {
+      if (isMessage) this.abandoned.check(message, number);
       const owner = this.ownerOf(partition);
       const flight = isMessage ? this.order.sent(partition, owner) : undefined;
       const leftMs = Math.max(1, Math.ceil(endMs - clock.monotonicMs()));
@@ -208,7 +213,13 @@ export class Router implements PartitionCalls {
         const isMoved = error instanceof CaxtonError && MOVED.has(error.code);
         if (!isMoved)
           throw mayHaveEffect && error instanceof CaxtonError ? afterEffect(error) : error;
-        if (clock.monotonicMs() >= endMs) throw error;
+        if (clock.monotonicMs() >= endMs) {
+          // An ask waits as long as its client does, so it is not repeated.
+          if (kind === "send") this.abandoned.add(message!, number, error);
+          // Lets the client's earlier asks fail in the same response.
+          if (kind === "send" && owner === undefined) this.order.release(partition);
+          throw error;
+        }
         mayHaveEffect ||= owner !== undefined;
       } finally {
         if (flight !== undefined) flight.messages--;

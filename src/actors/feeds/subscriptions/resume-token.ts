@@ -43,7 +43,8 @@ export function decodeResumeToken(
   if (isOwn && isBeforeSplit) throw new CaxtonError("RESUME_TOKEN_EXPIRED");
   if (isOwn && frames.length === partitions)
     return { frames, partition: partition!, messages: messages! };
-  throw new CaxtonError("INVALID_ARGUMENT", "The resume token was not issued by this server.");
+  const text = "The resume token was not issued by this server, or is from before its restore.";
+  throw new CaxtonError("INVALID_ARGUMENT", text);
 }
 
 function uint32Bytes(value: number): Buffer {
