@@ -93,8 +93,7 @@ export class CallOrder {
     });
   }
 
-  /** Lets the calls to the partition continue at once. */
-  release(partition: number): void {
+  private release(partition: number): void {
     this.flights.delete(partition);
     const calls = this.waiting.get(partition) ?? [];
     this.waiting.delete(partition);

@@ -34,14 +34,14 @@ import type { Clock } from "../base/clock.ts";
 import { afterEffect, CaxtonError } from "../base/errors.ts";
 import type { SeededRandom } from "../base/random.ts";
 import { pause, type Scheduler } from "../base/scheduler.ts";
-import { AbandonedSends } from "./abandoned-sends.ts";
 import { CallOrder } from "./call-order.ts";
 import type { NewestTable } from "./placement/newest-table.ts";
-import type {
-  Answer,
-  NodeRequests,
-  PartitionRequestKind,
-  Transport,
+import {
+  type Answer,
+  isSendOrAsk,
+  type NodeRequests,
+  type PartitionRequestKind,
+  type Transport,
 } from "./transport/node-messages.ts";
 
 /** Time for which a call waits for an owner. An ask has a timeout of its own. */
@@ -76,7 +76,6 @@ export interface RouterPorts {
 export class Router implements PartitionCalls {
   private readonly ports: RouterPorts;
   private readonly order: CallOrder;
-  private readonly abandoned: AbandonedSends;
   private readonly id: number;
   /** Numbers of the tickets of the sends in flight, by partition and the oldest first. */
   private readonly tickets: (Set<number> | undefined)[] = [];
@@ -88,10 +87,9 @@ export class Router implements PartitionCalls {
     this.id = ports.random.nextUint32();
     this.lastTicket = ports.random.below(FIRST_NUMBERS) * NUMBERS_PER_ROUTER;
     this.order = new CallOrder(ports.scheduler);
-    this.abandoned = new AbandonedSends(ports.scheduler);
   }
 
-  async send(input: SendInput): Promise<SendResult> {
+  async send({ attempts, ...input }: SendInput): Promise<SendResult> {
     const { placement } = this.ports;
     const partition = this.partitionOf(input);
     const withId = { ...input, id: input.id ?? randomUUID() };
@@ -100,7 +98,7 @@ export class Router implements PartitionCalls {
     const ticket = hasTicket ? this.newTicket(partition) : undefined;
     try {
       const build = () => ({ partition, version: placement.version, input: withId, ticket });
-      const sent = await this.call("send", partition, CALL_MS_MAX, build, input);
+      const sent = await this.call("send", partition, CALL_MS_MAX, build, attempts);
       // If the client chose no id, it can't have sent the message before. A duplicate is then a repeat by this node.
       return input.id === undefined ? { ...sent, duplicate: false } : sent;
     } finally {
@@ -127,7 +125,7 @@ export class Router implements PartitionCalls {
     return { router: this.id, n, floor: inFlight.values().next().value! };
   }
 
-  async ask(input: AskInput): Promise<AskResult> {
+  async ask({ attempts, ...input }: AskInput): Promise<AskResult> {
     const id = input.id ?? randomUUID();
     const timeoutMs = input.timeoutMs ?? ASK_TIMEOUT_DEFAULT_MS;
     const partition = this.partitionOf(input);
@@ -137,7 +135,7 @@ export class Router implements PartitionCalls {
       const version = this.ports.placement.version;
       return { partition, version, input: { ...input, id, timeoutMs: leftMs } };
     };
-    const asked = await this.call("ask", partition, timeoutMs, build, input);
+    const asked = await this.call("ask", partition, timeoutMs, build, attempts);
     if (input.id === undefined) return { ...asked, duplicate: false };
     return asked.duplicate && repeat.mayHaveEffect ? { ...asked, isRepeatedByNode: true } : asked;
   }
@@ -191,16 +189,16 @@ export class Router implements PartitionCalls {
     partition: number,
     timeoutMs: number,
     build: (leftMs: number, mayHaveEffect: boolean) => NodeRequests[K]["request"],
-    message?: SendInput,
+    attempts?: AbortController,
   ): Promise<NodeRequests[K]["answer"]> {
     const { clock } = this.ports;
     const endMs = clock.monotonicMs() + timeoutMs;
     const number = this.order.next();
-    const isMessage = message !== undefined;
+    const isMessage = isSendOrAsk(kind);
     if (this.order.mustWait(partition, this.ownerOf(partition)))
       await this.order.wait(partition, number);
     for (let mayHaveEffect = false; ;) {
-      if (isMessage) this.abandoned.check(message, number);
+      attempts?.signal.throwIfAborted();
       const owner = this.ownerOf(partition);
       const flight = isMessage ? this.order.sent(partition, owner) : undefined;
       const leftMs = Math.max(1, Math.ceil(endMs - clock.monotonicMs()));
@@ -214,10 +212,8 @@ export class Router implements PartitionCalls {
         if (!isMoved)
           throw mayHaveEffect && error instanceof CaxtonError ? afterEffect(error) : error;
         if (clock.monotonicMs() >= endMs) {
-          // An ask waits as long as its client does, so it is not repeated.
-          if (kind === "send") this.abandoned.add(message!, number, error);
-          // Lets the client's earlier asks fail in the same response.
-          if (kind === "send" && owner === undefined) this.order.release(partition);
+          // An ask waits as long as its client does, so it is not retried.
+          if (kind === "send") attempts?.abort(error);
           throw error;
         }
         mayHaveEffect ||= owner !== undefined;

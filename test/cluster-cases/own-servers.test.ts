@@ -55,6 +55,10 @@ test("nothing is stored while two machines are off, and the cluster continues wh
   await machines.stop("SIGKILL", "b", "c");
   const messages = actorsOf("adder", "k").map((receiver) => ({ receiver, id: "without-majority" }));
   const { wire } = machines.node("a");
+  const streaming = clientOf(machines.node("a"), { timeoutMs: PATIENTLY.timeout });
+  const streamed = actorsOf("adder", "streamed");
+  const sends = Promise.allSettled(streamed.map((actor) => streaming.send(actor, "1")));
+  const asks = Promise.allSettled(streamed.map((actor) => streaming.ask(actor, "1")));
   const refused = await Promise.all(
     messages.map((message) => refusal(wire.send({ ...message, content: bytes("1") }))),
   );
@@ -62,7 +66,10 @@ test("nothing is stored while two machines are off, and the cluster continues wh
   expect(new Set(refused.map(({ detail }) => detail?.code))).toEqual(
     new Set(["STORAGE_UNAVAILABLE", "PARTITION_UNAVAILABLE"]),
   );
+  await sends;
   await machines.start("b");
+  // An ask that went on waiting would overtake the retry of the send before it.
+  expect((await asks).map(({ status }) => status)).toEqual(streamed.map(() => "rejected"));
   const client = clientOf(machines.node("a"), REPEATING);
   await Promise.all(messages.map(({ receiver, id }) => client.send(receiver, bytes("1"), { id })));
   sum++;

@@ -47,13 +47,15 @@ type MessageServiceClient interface {
 	// The node:
 	// - sends `limits` at once, in a first response without answers.
 	// - treats each call like a SendMessage or an Ask with the metadata of the stream: the same permissions, rates,
-	//   quotas, audit and errors. Each call gets one answer. A failed call does not end the stream.
+	//   quotas, audit and errors. Each call gets one answer. A refused call does not end the stream.
 	// - passes the calls to each receiver in the order in which they were written. A call waits up to 5 s for a full
 	//   mailbox before it is refused. The node does not hold calls back for an earlier one that it has refused.
 	// - stops reading while the stream has `calls_max` unanswered calls, or too many bytes in calls or unread answers.
 	// - ends the stream with OK when the client has closed its side and all calls are answered.
 	// - fails all further calls with NOT_READY when it stops, and with UNAUTHENTICATED when the token has expired or is
 	//   revoked. It still answers the earlier calls, and then ends the stream with that error.
+	// - ends the stream with the error of a send whose partition has had no reachable owner for 15 s. After any end of the
+	//   stream, it drops the calls that still wait for an owner, so that they can't overtake the client's repeats.
 	// - ends the stream with an error if a request is malformed or exceeds the limits of a batch. It takes no compression.
 	//
 	// A client library:
@@ -191,13 +193,15 @@ type MessageServiceServer interface {
 	// The node:
 	// - sends `limits` at once, in a first response without answers.
 	// - treats each call like a SendMessage or an Ask with the metadata of the stream: the same permissions, rates,
-	//   quotas, audit and errors. Each call gets one answer. A failed call does not end the stream.
+	//   quotas, audit and errors. Each call gets one answer. A refused call does not end the stream.
 	// - passes the calls to each receiver in the order in which they were written. A call waits up to 5 s for a full
 	//   mailbox before it is refused. The node does not hold calls back for an earlier one that it has refused.
 	// - stops reading while the stream has `calls_max` unanswered calls, or too many bytes in calls or unread answers.
 	// - ends the stream with OK when the client has closed its side and all calls are answered.
 	// - fails all further calls with NOT_READY when it stops, and with UNAUTHENTICATED when the token has expired or is
 	//   revoked. It still answers the earlier calls, and then ends the stream with that error.
+	// - ends the stream with the error of a send whose partition has had no reachable owner for 15 s. After any end of the
+	//   stream, it drops the calls that still wait for an owner, so that they can't overtake the client's repeats.
 	// - ends the stream with an error if a request is malformed or exceeds the limits of a batch. It takes no compression.
 	//
 	// A client library:

@@ -25,6 +25,11 @@ export interface SendInput extends Readonly<Partial<Record<TextField, string>>> 
    */
   readonly waitsForMailbox?: boolean;
   /**
+   * Shared by the messages of a batch or a stream. A cluster aborts it when it gives up on one of its sends, and makes no further
+   * attempt for any of them after an abort. Otherwise those that still wait for an owner would overtake the client's retry.
+   */
+  readonly attempts?: AbortController;
+  /**
    * True to only look up the result of an earlier message with this id, regardless of content. Rejects with
    * MESSAGE_NOT_FOUND if there is no such message.
    */

@@ -8,6 +8,8 @@
  * 3. Replies that clients do not read take at most limits.inflightBytesMax, and UNREAD_BYTES_MAX more for each stream.
  *    A further reply is replaced by a failure. Large replies are counted apart and have more space, because a single one
  *    can exceed these limits while the client reads it.
+ * 4. The stream ends when the node gives up on one of its sends. After any end, its calls that wait for an owner are dropped.
+ *    So nothing overtakes the client's retries, which it makes in order.
  */
 import type { ServerDuplexStream } from "@grpc/grpc-js";
 import { afterEffect, CaxtonError } from "../../base/errors.ts";
@@ -42,6 +44,7 @@ const ANSWER_BYTES = 64;
 const REPLY_BYTES = 512;
 const FAILURE_BYTES = 1024;
 const RETRY_AFTER_MS = 1000;
+const DROPPED = "The call waited for an owner of its partition when its stream ended.";
 
 export type ExchangeStream = ServerDuplexStream<BatchRequest | CaxtonError, Uint8Array>;
 
@@ -64,6 +67,7 @@ export class Exchange {
   readonly #limits: ExchangeLimits;
   readonly #requests: RequestStream;
   readonly #leave: () => void;
+  readonly #attempts = new AbortController();
   #unanswered = 0;
   #sendBytes = 0;
   readonly #unread: AnswerBytes = { small: 0, large: 0 };
@@ -93,7 +97,10 @@ export class Exchange {
     openCalls.add(taking);
     openCalls.add(answering);
     const unwatch = pipeline.watch(LOGIN, ports.incoming(), (error) => this.#refuse(error));
+    const { signal } = this.#attempts;
+    signal.addEventListener("abort", () => this.#end(signal.reason as CaxtonError));
     this.#leave = () => {
+      this.#attempts.abort(new CaxtonError("PARTITION_UNAVAILABLE", DROPPED));
       this.#requests.end();
       unwatch();
       openCalls.remove(taking);
@@ -134,6 +141,7 @@ export class Exchange {
       api,
       incoming,
       refusal,
+      attempts: this.#attempts,
       tagOf: sendBytesOf,
       answered: this.#answered.bind(this),
       sent: this.#sent.bind(this),

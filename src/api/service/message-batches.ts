@@ -34,6 +34,8 @@ export const SEND_METHOD = "SendMessage";
 export interface Batch {
   readonly api: ApiContext;
   readonly incoming: IncomingCall;
+  /** See `SendInput.attempts`. */
+  readonly attempts: AbortController;
   /** If set, each call fails with it. */
   readonly refusal?: CaxtonError | undefined;
   /** Called once for each call, and never before `makeCall` has returned. `tag` is the one that `makeCall` got. */
@@ -60,7 +62,8 @@ export function batchMessages(
       if (--left === 0) resolve({ answers });
     };
     if (left === 0) resolve({ answers });
-    calls.forEach((call, index) => makeCall({ api, incoming, answered }, call, index));
+    const batch: Batch = { api, incoming, answered, attempts: new AbortController() };
+    calls.forEach((call, index) => makeCall(batch, call, index));
   });
 }
 
@@ -107,7 +110,7 @@ export class BatchedCall implements Passage, CallOrigin {
   }
 
   start(call: MessageCall): void {
-    const { api, refusal, incoming } = this.#batch;
+    const { api, refusal, incoming, attempts } = this.#batch;
     if (refusal !== undefined) {
       this.#answerWith(
         isRefusal(refusal) ? api.pipeline.turnAway(this, refusal) : Promise.reject(refusal),
@@ -122,6 +125,7 @@ export class BatchedCall implements Passage, CallOrigin {
         ? askInput(api, call, info)
         : sendInput(api, call.message, "inform", info);
       input.waitsForMailbox = true;
+      input.attempts = attempts;
       const { messages } = api.kernel;
       const result = call.ask ? messages.ask(input) : messages.send(input);
       this.#await(resultOf<SendResult | AskResult>(input, result));

@@ -70,7 +70,7 @@ export function callsOf({ bytes, sends }: CallRun): MessageCall[] {
 
 /** Returns undefined if a send is invalid. */
 function commonInput(
-  { api, incoming: { caller } }: Batch,
+  { api, incoming: { caller }, attempts }: Batch,
   { first, bytes, sends }: CallRun,
   traceparent: string | undefined,
 ): SendInput | undefined {
@@ -83,6 +83,7 @@ function commonInput(
       api.config.current.limits.messageBytesMax,
     );
     input.waitsForMailbox = true;
+    input.attempts = attempts;
     return input;
   } catch {
     return undefined;

@@ -44,43 +44,43 @@ test("messages wait for those in flight to the previous owner, and follow their 
   expect(sent).toEqual(["1 to old", "2 to old", "1 to new", "2 to new", "3 to new"]);
 });
 
-test("a client's other calls fail with a send that has waited too long, until it repeats the oldest", async () => {
+test("the waiting calls of a stream fail with a send that has waited too long, and no others", async () => {
   const table: { partitions: { owner?: string }[] } = { partitions: [{}] };
-  const [arrived, timers] = [[] as string[], new Map<() => void, number>()];
-  const request = async (_to: string, _kind: string, { input }: { input: { id: string } }) =>
-    arrived.push(input.id);
+  const [arrived, timers] = [[] as object[], [] as (() => void)[]];
+  const request = async (_to: string, _kind: string, { input }: { input: object }) =>
+    arrived.push(input);
   let nowMs = 0;
   const router = routerWith(table, request, {
     clock: { monotonicMs: () => nowMs },
-    scheduler: { after: (ms: number, run: () => void) => timers.set(run, nowMs + ms) },
+    scheduler: { after: (_ms: number, run: () => void) => timers.push(run) },
   });
   const passTime = async (ms: number) => {
     await microtasks();
     nowMs += ms;
-    for (const [run, dueMs] of timers) if (dueMs <= nowMs && timers.delete(run)) run();
+    for (const run of timers.splice(0)) run();
     await microtasks();
   };
-  const failed: string[] = [];
-  const call = (kind: "send" | "ask", id: string, fields = {}) =>
-    void router[kind]({ ...message(id), ...fields }).catch(() => failed.push(id));
-  call("ask", "0");
-  call("send", "1");
-  call("send", "never repeated", { client: "gone" });
+  const attempts = new AbortController();
+  const calls: Promise<unknown>[] = [
+    router.ask({ ...message("1"), attempts }),
+    router.send({ ...message("2"), attempts }),
+  ];
   await passTime(10_000);
-  call("ask", "2");
-  call("send", "3");
-  call("send", "to another", { receiver: "default/a/c" });
+  calls.push(router.send({ ...message("3"), attempts }));
+  calls.push(router.send({ ...message("other"), attempts: new AbortController() }));
+  const codes = Promise.all(
+    calls.map((call) =>
+      call.then(
+        () => "OK",
+        (error: { code: string }) => error.code,
+      ),
+    ),
+  );
   await passTime(5000);
-  expect(failed).toContain("0");
   table.partitions[0]!.owner = "new";
-  call("send", "4");
   await passTime(100);
-  expect(failed.toSorted()).toEqual(["0", "1", "2", "3", "4", "never repeated"]);
-  for (const id of ["0", "1", "2", "3", "4"]) call("02".includes(id) ? "ask" : "send", id);
-  await passTime(2000);
-  call("send", "later", { client: "gone" });
-  await microtasks();
-  expect(arrived).toEqual(["to another", "0", "1", "2", "3", "4", "later"]);
+  expect(await codes).toEqual([...Array<string>(3).fill("PARTITION_UNAVAILABLE"), "OK"]);
+  expect(arrived).toEqual([message("other")]);
 });
 
 test.for([
