@@ -1,57 +1,24 @@
 /**
  * Binary patches to the precompiled QuickJS module. A deployment stores the changed module, so a replay never meets a later patch.
  * A patch must keep the numbers of the functions, because an upgrade copies exports from the unpatched module to a stored one.
- *
- * Code is hexadecimal, with a space between instructions. `wasm-dis` shows each function under the number in its comment.
  */
-import { invariant } from "../../../base/assert.ts";
 import { ByteWriter } from "../rewrite/byte-writer.ts";
 import { withSections } from "../rewrite/memory-limit.ts";
 import { SECTION } from "../rewrite/module-model.ts";
-
-/** The code after `at` is `from`, and becomes `to`. It occurs once, or `count` times. */
-interface Patch {
-  readonly at: string;
-  readonly from?: string;
-  readonly to: string;
-  readonly count?: number;
-}
+import { applied, type Patch } from "./code-patch.ts";
+import { MEMORY_PATCHES } from "./memory-patches.ts";
+import { PARSER_PATCHES } from "./parser-patches.ts";
 
 /** `js_async_generator_resume_next(ctx, s)` */
 const RESUME_NEXT = "2000 2002 10e905";
 
-/** Opcodes of QuickJS's bytecode, as operands of `i32.const`. */
-const OP = {
-  undefined: "06",
-  true: "0a",
-  drop: "0e",
-  dup1: "12",
-  dup3: "14",
-  perm4: "19",
-  rot3r: "1e",
-  rot4l: "1f",
-  rot5l: "20",
-  throw: "30",
-  ifTrue: "e900",
-  goto: "ea00",
-  catch: "eb00",
-  leaveScope: "ba01",
-} as const;
-
-/** Calls `emit_op` in the parser of statements. */
-const emit = (...ops: (keyof typeof OP)[]): string =>
-  ops.map((op) => `2000 280260 41${OP[op]} 10a705`).join(" ");
-/** Emits a jump to a new label. `LABEL` places that label. */
-const forward = (op: keyof typeof OP): string => `2000 41${OP[op]} 417f 10f007 2102`;
-const LABEL = "2000 2002 10ab05";
-/** `for (scope = first; scope < scope_count; scope++) emit leave_scope(scope)`. It closes only variables that a closure captures. */
-const LEAVE_TRY = [
-  "2008 2109 0340 2009 2000 280260 28028801 48 0440",
-  `${emit("leaveScope")} 2000 280260 41f001 6a 2009 10a805`,
-  "2009 4101 6a 2109 0c01 0b 0b",
-].join(" ");
+/** `^ hash32(string->len)` */
+const mixLength = (string: string): string => `${string} 280200 41ffffffff07 71 41c78ca28e06 6c 73`;
 
 const PATCHES: readonly Patch[] = [
+  ...PARSER_PATCHES,
+  ...MEMORY_PATCHES,
+
   // JS_CallInternal ($80) tests a debugging flag before each instruction of a program. The host never sets it, so the test becomes 0.
   { at: "", from: "280200 2d00f105 418001 71", to: "1a 4100", count: 220 },
 
@@ -62,6 +29,20 @@ const PATCHES: readonly Patch[] = [
     from: "0440 2004 2003 4100 10e201",
     to: "2001 2007 6a 4173 46 72 0440 2004 2003 4100 10e201",
   },
+
+  // A Map or Set doesn't find a rope under the equal string, because the hash includes the tag and the length of each part.
+  // hash_string_rope ($498) now takes a part's length out again.
+  { at: "047f 2002 2001 108003", to: mixLength("2002") },
+  // map_hash_key ($494) uses the tag of a string, and adds the whole length.
+  {
+    at: "",
+    from: "417a 2102 2001 4100 10fe03",
+    to: `4179 2102 2001 4100 10fe03 ${mixLength("2001 a7")}`,
+  },
+
+  // JS_ConcatString2 ($274) appends in place to a string with one reference. If that is a property name, the table of names no longer
+  // finds it, and objects get the same key twice. Adds `&& atom_type == 0`.
+  { at: "2003 4104 6b 280200 4101 46 2004 2006 73 4100 4e 71", to: "2003 280204 411e 76 45 71" },
 
   // js_bigint_float64_cmp ($357) counts the number with the smaller exponent as smaller, also if both are negative. Adds `^ sign`.
   { at: "417f 4101 2000 2002 48", to: "2003 73" },
@@ -78,40 +59,7 @@ const PATCHES: readonly Patch[] = [
   { at: "41cc00 6a 280200 2001 10ec05", to: RESUME_NEXT },
   { at: "2000 2002 2001 4101 10ed05", to: RESUME_NEXT },
 
-  // If the body of a `for await` throws, the interpreter calls the iterator's `return` while it unwinds the stack, so it can't wait.
-  // js_parse_for_in_of (in $987) now gives the loop a real `catch`. The comments show the program's stack after each line.
-  {
-    at: "41ff00 41fe00 2006 1b 2102 0b 2005 280200 2002 10a705",
-    to: [
-      "2006 0440", // if (is_async): iterator next mark
-      `${emit("drop")} ${forward("catch")}`, // iterator next catch
-      `2000 41${OP.goto} 2007 10f007 1a`, // Jumps into the loop.
-      `${LABEL} ${emit("rot3r")}`, // error iterator next
-      `${forward("catch")} ${emit("dup3")}`, // error iterator next catch iterator next catch
-      "2000 4101 4100 10ef07", // emit_iterator_close awaits, as for `break`: error iterator next catch
-      `${emit("drop", "undefined")} ${LABEL}`, // error iterator next ignored_error
-      `${emit("drop", "drop", "drop", "throw")} 0b`,
-    ].join(" "),
-  },
-
-  // The loop must not close an iterator whose `next` has failed: after a timeout, `return` may wait for the same stalled source.
-  // So the iterator leaves its slot during the call: undefined next catch iterator iterator next
-  {
-    at: "",
-    from: "2004 4114 10a705 2002 280200 410e 10a705",
-    to: emit("undefined", "rot4l", "perm4", "dup3", "drop", "drop", "dup1"),
-  },
-  // It returns only if the result has a value.
-  {
-    at: "418a01 10a705 2002 280200 418201 10a705",
-    to: [
-      forward("ifTrue"), // undefined next catch iterator value
-      emit("rot5l", "drop", "perm4"), // iterator next catch value
-      `2000 41${OP.goto} 2014 10f007 1a`, // Jumps to the body.
-      `${LABEL} ${emit("drop", "true")}`, // undefined next catch iterator done
-    ].join(" "),
-  },
-  // A synchronous iterator whose value rejects must still be closed, which is the job of js_async_from_sync_iterator_next ($740). Adds
+  // js_async_from_sync_iterator_next ($740) must close a synchronous iterator whose value rejects, because `for await` doesn't. Adds
   // `if (!done && magic != RETURN && JS_PromiseState(value) != FULFILLED) resolve_reject[1] = JS_NewCFunctionData(unwrap, magic 1, sync_iter)`,
   // and frees that function after `perform_promise_then`.
   {
@@ -129,16 +77,6 @@ const PATCHES: readonly Patch[] = [
     from: "2000 2001 2000 2005 290300 10b903",
     to: "2004 0440 2000 2001 1024 2000 2005 290300 4101 108901 1a 0f 0b 2000 2001 2000 2005 290300 10b903",
   },
-
-  // Closures of different iterations share a block's variable unless it is closed when the block is left. A throw doesn't close it.
-  // The parser of `try` (in $987) now notes the number of the first scope in the statement: `first = scope_count`.
-  { at: "109208 2104 2000 109208 2106", to: "2000 280260 28028801 2108" },
-  // It closes these scopes where `catch` begins.
-  { at: "10a105 1a 2000 2002 10ab05", to: LEAVE_TRY },
-  // It does the same for `finally`, which can continue a loop after a throw or a `return`.
-  { at: "2000 280218 4144 47 0440 2001 280200 2104 0c01 0b", to: LEAVE_TRY },
-  // `continue` doesn't close the variables of a `for (let …; …; …)`. Adds `break_entry.scope_level = block_scope_level`.
-  { at: "2204 28027c 360230", to: "2003 200a 360230" },
 
   // JS_CopyDataProperties ($117) ignores all primitives, so the spread of a string gives an empty object. For a string or rope, adds
   // `source = JS_ToObject(source); result = JS_CopyDataProperties(…) - JS_IsException(source); JS_FreeValue(source); return result`.
@@ -164,6 +102,16 @@ const PATCHES: readonly Patch[] = [
     ].join(" "),
   },
 
+  // JS_GetUint8Array ($1446) gives the host the array's first length, also if its buffer has been resized. Reads the present count.
+  { at: "2003 280218 2200 28020c 280218 2001", from: "2000 280214", to: "2003 280220" },
+
+  // set_date_field ($1094) leaves the date unchanged if an argument is not finite. Sets `argc = 0` instead, which makes it invalid.
+  {
+    at: "220b 9d 390300",
+    from: "2007 4100 200b bd 42ffffffffffffffffff00 83 4280808080808080f8ff00 54 1b 2107",
+    to: "2002 4100 200b bd 42ffffffffffffffffff00 83 4280808080808080f8ff00 54 1b 2102",
+  },
+
   // js_Date_parse ($1081) skips a "-" after the seconds as a separator, and mistakes the offset for another time or the year. Adds
   // `if (c == '-') continue`, because the top of the loop reads offsets.
   { at: "2004 2007 2010 10d908", to: "2004 2004 2802f801 6a 2d0000 412d 46 0d08" },
@@ -178,12 +126,15 @@ const PATCHES: readonly Patch[] = [
   // It mistakes an impossible day for a year, which the real year then replaces. Adds `if (has_year) return NAN` for long and short years.
   { at: "2005 2003 6b 4103 4e 0440", to: "200a 0d0a" },
   { at: "2002 4120 6b 4160 4d 0440", to: "200a 0d0a" },
+  // It refuses the no-break spaces of formatted dates. Adds `if (c == 0xa0 || c == 0x202f) c = ' '`.
+  {
+    at: "412d 41f800 2006 2003 1048",
+    to: "2102 4120 2002 2002 41a001 46 2002 41afc000 46 72 1b",
+  },
 ];
 
 /** Distinguishes interpreters with different patches. One of them must not replay the turns of another. */
 export const QUICKJS_PATCHES_TEXT: string = JSON.stringify(PATCHES);
-
-const bytesOf = (code: string): Buffer => Buffer.from(code.replaceAll(" ", ""), "hex");
 
 /** Throws if the module is not the one for which the patches were written. */
 export function patchQuickJs(quickJs: Uint8Array): Uint8Array {
@@ -201,20 +152,4 @@ export function patchQuickJs(quickJs: Uint8Array): Uint8Array {
     }
     return out.written;
   });
-}
-
-function applied(bodies: readonly Buffer[], { at, from = "", to, count = 1 }: Patch): Buffer[] {
-  const [before, after] = [bytesOf(at + from), bytesOf(at + to)];
-  let found = 0;
-  const patched = bodies.map((body) => {
-    const parts = [];
-    let rest = body;
-    for (let index; (index = rest.indexOf(before)) >= 0; found++) {
-      parts.push(rest.subarray(0, index), after);
-      rest = rest.subarray(index + before.length);
-    }
-    return parts.length === 0 ? body : Buffer.concat([...parts, rest]);
-  });
-  invariant(found === count, `QuickJS has the code ${at} ${from} ${count} times, not ${found}`);
-  return patched;
 }
