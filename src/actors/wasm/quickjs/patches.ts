@@ -16,9 +16,6 @@ const RESUME_NEXT = "2000 2002 10e905";
 const mixLength = (string: string): string => `${string} 280200 41ffffffff07 71 41c78ca28e06 6c 73`;
 
 const PATCHES: readonly Patch[] = [
-  ...PARSER_PATCHES,
-  ...MEMORY_PATCHES,
-
   // JS_CallInternal ($80) tests a debugging flag before each instruction of a program. The host never sets it, so the test becomes 0.
   { at: "", from: "280200 2d00f105 418001 71", to: "1a 4100", count: 220 },
 
@@ -131,6 +128,9 @@ const PATCHES: readonly Patch[] = [
     at: "412d 41f800 2006 2003 1048",
     to: "2102 4120 2002 2002 41a001 46 2002 41afc000 46 72 1b",
   },
+
+  ...PARSER_PATCHES,
+  ...MEMORY_PATCHES,
 ];
 
 /** Distinguishes interpreters with different patches. One of them must not replay the turns of another. */
