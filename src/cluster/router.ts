@@ -212,8 +212,8 @@ export class Router implements PartitionCalls {
         if (!isMoved)
           throw mayHaveEffect && error instanceof CaxtonError ? afterEffect(error) : error;
         if (clock.monotonicMs() >= endMs) {
-          // An ask waits as long as its client does, so it is not retried.
-          if (kind === "send") attempts?.abort(error);
+          // An ask's time ends with its client's, so no retry follows.
+          if (kind === "send") attempts?.abort(abandoned(partition));
           throw error;
         }
         mayHaveEffect ||= owner !== undefined;
@@ -252,6 +252,11 @@ export class Router implements PartitionCalls {
 
 function withoutOwner(partition: number): CaxtonError {
   const text = `Partition ${String(partition)} has no owner at the moment.`;
+  return new CaxtonError("PARTITION_UNAVAILABLE", text, { retryAfterMs: RETRY_AFTER_MS });
+}
+
+function abandoned(partition: number): CaxtonError {
+  const text = `A send of this batch or stream has waited too long for partition ${String(partition)}. Retry the failed calls in order.`;
   return new CaxtonError("PARTITION_UNAVAILABLE", text, { retryAfterMs: RETRY_AFTER_MS });
 }
 

@@ -51,7 +51,7 @@ test("a node restarts its nats-server after a crash", async () => {
 });
 
 test("nothing is stored while two machines are off, and the cluster continues when one is back", async () => {
-  await whole();
+  const { partitions } = await whole();
   await machines.stop("SIGKILL", "b", "c");
   const messages = actorsOf("adder", "k").map((receiver) => ({ receiver, id: "without-majority" }));
   const { wire } = machines.node("a");
@@ -68,12 +68,14 @@ test("nothing is stored while two machines are off, and the cluster continues wh
   );
   await sends;
   await machines.start("b");
-  // An ask that went on waiting would overtake the retry of the send before it.
-  expect((await asks).map(({ status }) => status)).toEqual(streamed.map(() => "rejected"));
+  await asks;
   const client = clientOf(machines.node("a"), REPEATING);
   await Promise.all(messages.map(({ receiver, id }) => client.send(receiver, bytes("1"), { id })));
   sum++;
   await addThrough("a", "b");
+  // An ask that went on waiting would have overtaken the retry of the send before it.
+  const dropped = streamed.filter((_, p) => partitions[p]!.owner !== "a");
+  for (const actor of dropped) expect((await client.ask(actor, "1")).text).toBe("1 1");
   await machines.start("c");
 });
 

@@ -40,7 +40,7 @@ type MessageServiceClient interface {
 	// the handler has ended. A repeat does no harm.
 	CancelMessage(ctx context.Context, in *CancelMessageRequest, opts ...grpc.CallOption) (*CancelMessageResponse, error)
 	// Makes many sends and asks, in the order of the list, and answers when each has its answer. Each call succeeds or
-	// fails by itself.
+	// fails by itself, except that those which wait for a partition fail with a send that has waited 15 s for one.
 	BatchMessages(ctx context.Context, in *BatchMessagesRequest, opts ...grpc.CallOption) (*BatchMessagesResponse, error)
 	// Carries batches of sends and asks, and their answers as they become ready. Over gRPC only.
 	//
@@ -54,8 +54,9 @@ type MessageServiceClient interface {
 	// - ends the stream with OK when the client has closed its side and all calls are answered.
 	// - fails all further calls with NOT_READY when it stops, and with UNAUTHENTICATED when the token has expired or is
 	//   revoked. It still answers the earlier calls, and then ends the stream with that error.
-	// - ends the stream with the error of a send whose partition has had no reachable owner for 15 s. After any end of the
-	//   stream, it drops the calls that still wait for an owner, so that they can't overtake the client's repeats.
+	// - fails all further calls with PARTITION_UNAVAILABLE when a send has waited 15 s for its partition, answers the others
+	//   for up to 5 s, and then ends the stream. It drops the calls that still wait for a partition, as after any end of
+	//   the stream, so that they can't overtake the client's repeats.
 	// - ends the stream with an error if a request is malformed or exceeds the limits of a batch. It takes no compression.
 	//
 	// A client library:
@@ -186,7 +187,7 @@ type MessageServiceServer interface {
 	// the handler has ended. A repeat does no harm.
 	CancelMessage(context.Context, *CancelMessageRequest) (*CancelMessageResponse, error)
 	// Makes many sends and asks, in the order of the list, and answers when each has its answer. Each call succeeds or
-	// fails by itself.
+	// fails by itself, except that those which wait for a partition fail with a send that has waited 15 s for one.
 	BatchMessages(context.Context, *BatchMessagesRequest) (*BatchMessagesResponse, error)
 	// Carries batches of sends and asks, and their answers as they become ready. Over gRPC only.
 	//
@@ -200,8 +201,9 @@ type MessageServiceServer interface {
 	// - ends the stream with OK when the client has closed its side and all calls are answered.
 	// - fails all further calls with NOT_READY when it stops, and with UNAUTHENTICATED when the token has expired or is
 	//   revoked. It still answers the earlier calls, and then ends the stream with that error.
-	// - ends the stream with the error of a send whose partition has had no reachable owner for 15 s. After any end of the
-	//   stream, it drops the calls that still wait for an owner, so that they can't overtake the client's repeats.
+	// - fails all further calls with PARTITION_UNAVAILABLE when a send has waited 15 s for its partition, answers the others
+	//   for up to 5 s, and then ends the stream. It drops the calls that still wait for a partition, as after any end of
+	//   the stream, so that they can't overtake the client's repeats.
 	// - ends the stream with an error if a request is malformed or exceeds the limits of a batch. It takes no compression.
 	//
 	// A client library:

@@ -8,8 +8,8 @@
  * 3. Replies that clients do not read take at most limits.inflightBytesMax, and UNREAD_BYTES_MAX more for each stream.
  *    A further reply is replaced by a failure. Large replies are counted apart and have more space, because a single one
  *    can exceed these limits while the client reads it.
- * 4. The stream ends when the node gives up on one of its sends. After any end, its calls that wait for an owner are dropped.
- *    So nothing overtakes the client's retries, which it makes in order.
+ * 4. When the node gives up on one of the sends, the stream refuses further calls and ends. Its calls that wait for an owner are
+ *    dropped, as after any end. So nothing overtakes the client's retries, which it makes in order.
  */
 import type { ServerDuplexStream } from "@grpc/grpc-js";
 import { afterEffect, CaxtonError } from "../../base/errors.ts";
@@ -44,6 +44,8 @@ const ANSWER_BYTES = 64;
 const REPLY_BYTES = 512;
 const FAILURE_BYTES = 1024;
 const RETRY_AFTER_MS = 1000;
+/** Time for the calls in flight after the node has given up on a send. A client retries on a new stream only when this one has ended. */
+const LAST_ANSWERS_MS = 5000;
 const DROPPED = "The call waited for an owner of its partition when its stream ended.";
 
 export type ExchangeStream = ServerDuplexStream<BatchRequest | CaxtonError, Uint8Array>;
@@ -98,7 +100,7 @@ export class Exchange {
     openCalls.add(answering);
     const unwatch = pipeline.watch(LOGIN, ports.incoming(), (error) => this.#refuse(error));
     const { signal } = this.#attempts;
-    signal.addEventListener("abort", () => this.#end(signal.reason as CaxtonError));
+    signal.addEventListener("abort", () => this.#giveUp(signal.reason as CaxtonError));
     this.#leave = () => {
       this.#attempts.abort(new CaxtonError("PARTITION_UNAVAILABLE", DROPPED));
       this.#requests.end();
@@ -251,6 +253,12 @@ export class Exchange {
       totalOf(this.#unread) >= UNREAD_BYTES_MAX;
     if (isFull) this.#stream.pause();
     else this.#stream.resume();
+  }
+
+  #giveUp(error: CaxtonError): void {
+    if (this.#isEnded) return;
+    this.#refuse(error);
+    setTimeout(() => this.#end(error), LAST_ANSWERS_MS).unref();
   }
 
   #refuse(error: CaxtonError): void {

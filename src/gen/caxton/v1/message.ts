@@ -3021,7 +3021,7 @@ export const MessageServiceService = {
   },
   /**
    * Makes many sends and asks, in the order of the list, and answers when each has its answer. Each call succeeds or
-   * fails by itself.
+   * fails by itself, except that those which wait for a partition fail with a send that has waited 15 s for one.
    */
   batchMessages: {
     path: "/caxton.v1.MessageService/BatchMessages" as const,
@@ -3046,8 +3046,9 @@ export const MessageServiceService = {
    * - ends the stream with OK when the client has closed its side and all calls are answered.
    * - fails all further calls with NOT_READY when it stops, and with UNAUTHENTICATED when the token has expired or is
    *   revoked. It still answers the earlier calls, and then ends the stream with that error.
-   * - ends the stream with the error of a send whose partition has had no reachable owner for 15 s. After any end of the
-   *   stream, it drops the calls that still wait for an owner, so that they can't overtake the client's repeats.
+   * - fails all further calls with PARTITION_UNAVAILABLE when a send has waited 15 s for its partition, answers the others
+   *   for up to 5 s, and then ends the stream. It drops the calls that still wait for a partition, as after any end of
+   *   the stream, so that they can't overtake the client's repeats.
    * - ends the stream with an error if a request is malformed or exceeds the limits of a batch. It takes no compression.
    *
    * A client library:
@@ -3120,7 +3121,7 @@ export interface MessageServiceServer extends UntypedServiceImplementation {
   cancelMessage: handleUnaryCall<CancelMessageRequest, CancelMessageResponse>;
   /**
    * Makes many sends and asks, in the order of the list, and answers when each has its answer. Each call succeeds or
-   * fails by itself.
+   * fails by itself, except that those which wait for a partition fail with a send that has waited 15 s for one.
    */
   batchMessages: handleUnaryCall<BatchMessagesRequest, BatchMessagesResponse>;
   /**
@@ -3136,8 +3137,9 @@ export interface MessageServiceServer extends UntypedServiceImplementation {
    * - ends the stream with OK when the client has closed its side and all calls are answered.
    * - fails all further calls with NOT_READY when it stops, and with UNAUTHENTICATED when the token has expired or is
    *   revoked. It still answers the earlier calls, and then ends the stream with that error.
-   * - ends the stream with the error of a send whose partition has had no reachable owner for 15 s. After any end of the
-   *   stream, it drops the calls that still wait for an owner, so that they can't overtake the client's repeats.
+   * - fails all further calls with PARTITION_UNAVAILABLE when a send has waited 15 s for its partition, answers the others
+   *   for up to 5 s, and then ends the stream. It drops the calls that still wait for a partition, as after any end of
+   *   the stream, so that they can't overtake the client's repeats.
    * - ends the stream with an error if a request is malformed or exceeds the limits of a batch. It takes no compression.
    *
    * A client library:
@@ -3220,7 +3222,7 @@ export interface MessageServiceClient extends Client {
   ): ClientUnaryCall;
   /**
    * Makes many sends and asks, in the order of the list, and answers when each has its answer. Each call succeeds or
-   * fails by itself.
+   * fails by itself, except that those which wait for a partition fail with a send that has waited 15 s for one.
    */
   batchMessages(
     request: BatchMessagesRequest,
@@ -3250,8 +3252,9 @@ export interface MessageServiceClient extends Client {
    * - ends the stream with OK when the client has closed its side and all calls are answered.
    * - fails all further calls with NOT_READY when it stops, and with UNAUTHENTICATED when the token has expired or is
    *   revoked. It still answers the earlier calls, and then ends the stream with that error.
-   * - ends the stream with the error of a send whose partition has had no reachable owner for 15 s. After any end of the
-   *   stream, it drops the calls that still wait for an owner, so that they can't overtake the client's repeats.
+   * - fails all further calls with PARTITION_UNAVAILABLE when a send has waited 15 s for its partition, answers the others
+   *   for up to 5 s, and then ends the stream. It drops the calls that still wait for a partition, as after any end of
+   *   the stream, so that they can't overtake the client's repeats.
    * - ends the stream with an error if a request is malformed or exceeds the limits of a batch. It takes no compression.
    *
    * A client library:
