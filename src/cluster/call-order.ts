@@ -22,6 +22,7 @@ interface Flight {
 
 interface WaitingCall {
   readonly number: number;
+  readonly signal: AbortSignal | undefined;
   readonly goOn: () => void;
 }
 
@@ -61,7 +62,7 @@ export class CallOrder {
   }
 
   /** Resolves when the call may be sent. */
-  wait(partition: number, number: number): Promise<void> {
+  wait(partition: number, number: number, signal?: AbortSignal): Promise<void> {
     let calls = this.waiting.get(partition);
     if (calls === undefined) {
       calls = [];
@@ -71,12 +72,23 @@ export class CallOrder {
       this.releaseAfter(partition, backoff(waits, WAIT_MS_MIN, WAIT_MS_MAX), 0);
     }
     const own = calls;
-    return new Promise((goOn) => own.push({ number, goOn }));
+    return new Promise((goOn) => own.push({ number, signal, goOn }));
   }
 
   /** Lets all calls continue at once. */
   releaseAll(): void {
     for (const partition of [...this.waiting.keys()]) this.release(partition);
+  }
+
+  /** Lets the calls with this signal continue at once, so that they fail together. */
+  releaseAborted(aborted: AbortSignal): void {
+    for (const [partition, calls] of this.waiting) {
+      for (const { signal, goOn } of calls) if (signal === aborted) goOn();
+      this.waiting.set(
+        partition,
+        calls.filter(({ signal }) => signal !== aborted),
+      );
+    }
   }
 
   /** Called when a call has reached the partition. */

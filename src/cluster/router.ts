@@ -196,7 +196,7 @@ export class Router implements PartitionCalls {
     const number = this.order.next();
     const isMessage = isSendOrAsk(kind);
     if (this.order.mustWait(partition, this.ownerOf(partition)))
-      await this.order.wait(partition, number);
+      await this.order.wait(partition, number, attempts?.signal);
     for (let mayHaveEffect = false; ;) {
       attempts?.signal.throwIfAborted();
       const owner = this.ownerOf(partition);
@@ -213,14 +213,17 @@ export class Router implements PartitionCalls {
           throw mayHaveEffect && error instanceof CaxtonError ? afterEffect(error) : error;
         if (clock.monotonicMs() >= endMs) {
           // An ask's time ends with its client's, so no retry follows.
-          if (kind === "send") attempts?.abort(abandoned(partition));
+          if (kind === "send" && attempts?.signal.aborted === false) {
+            attempts.abort(abandoned(partition));
+            this.order.releaseAborted(attempts.signal);
+          }
           throw error;
         }
         mayHaveEffect ||= owner !== undefined;
       } finally {
         if (flight !== undefined) flight.messages--;
       }
-      if (!this.isClosed) await this.order.wait(partition, number);
+      if (!this.isClosed) await this.order.wait(partition, number, attempts?.signal);
       else if (!isMessage && owner !== undefined) await pause(this.ports.scheduler, RETRY_AFTER_MS);
       if (this.isClosed && (isMessage || this.ownerOf(partition) === undefined))
         throw new CaxtonError("NOT_READY");

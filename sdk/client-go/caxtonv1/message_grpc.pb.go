@@ -40,7 +40,7 @@ type MessageServiceClient interface {
 	// the handler has ended. A repeat does no harm.
 	CancelMessage(ctx context.Context, in *CancelMessageRequest, opts ...grpc.CallOption) (*CancelMessageResponse, error)
 	// Makes many sends and asks, in the order of the list, and answers when each has its answer. Each call succeeds or
-	// fails by itself, except that those which wait for a partition fail with a send that has waited 15 s for one.
+	// fails by itself, except that those which wait for a partition fail together with a send that has waited 15 s.
 	BatchMessages(ctx context.Context, in *BatchMessagesRequest, opts ...grpc.CallOption) (*BatchMessagesResponse, error)
 	// Carries batches of sends and asks, and their answers as they become ready. Over gRPC only.
 	//
@@ -187,7 +187,7 @@ type MessageServiceServer interface {
 	// the handler has ended. A repeat does no harm.
 	CancelMessage(context.Context, *CancelMessageRequest) (*CancelMessageResponse, error)
 	// Makes many sends and asks, in the order of the list, and answers when each has its answer. Each call succeeds or
-	// fails by itself, except that those which wait for a partition fail with a send that has waited 15 s for one.
+	// fails by itself, except that those which wait for a partition fail together with a send that has waited 15 s.
 	BatchMessages(context.Context, *BatchMessagesRequest) (*BatchMessagesResponse, error)
 	// Carries batches of sends and asks, and their answers as they become ready. Over gRPC only.
 	//

@@ -44,7 +44,7 @@ const ANSWER_BYTES = 64;
 const REPLY_BYTES = 512;
 const FAILURE_BYTES = 1024;
 const RETRY_AFTER_MS = 1000;
-/** Time for the calls in flight after the node has given up on a send. A client retries on a new stream only when this one has ended. */
+/** Time for the calls in flight after the node has given up on a send. A client with one endpoint gets a new stream only when this one has ended. */
 const LAST_ANSWERS_MS = 5000;
 const DROPPED = "The call waited for an owner of its partition when its stream ended.";
 

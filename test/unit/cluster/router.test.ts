@@ -77,6 +77,8 @@ test("the waiting calls of a stream fail with a send that has waited too long, a
     ),
   );
   await passTime(5000);
+  // The earlier ask has begun another wait, but fails in the same response.
+  await expect(calls[0]).rejects.toThrow("has waited too long");
   table.partitions[0]!.owner = "new";
   await passTime(100);
   expect(await codes).toEqual([...Array<string>(3).fill("PARTITION_UNAVAILABLE"), "OK"]);

@@ -101,7 +101,7 @@ export const PARSER_PATCHES: readonly Patch[] = [
   },
 
   // A template converts its values only after it has evaluated all of them, so a later one can change the text of an earlier object.
-  // js_parse_template ($1076) now converts each at once, unless the template has a tag.
+  // js_parse_template ($1076) now converts each object at once, unless the template has a tag.
   { at: "2000 10a205 0d00 2000 10ad08 0d00", to: `2001 45 0440 ${emit("toPropertyKey")} 0b` },
   // That instruction (in $80) now converts only objects. If it flattened ropes, a loop that appends with a template would take quadratic
   // time. All instructions that take a key convert other values themselves.

@@ -3021,7 +3021,7 @@ export const MessageServiceService = {
   },
   /**
    * Makes many sends and asks, in the order of the list, and answers when each has its answer. Each call succeeds or
-   * fails by itself, except that those which wait for a partition fail with a send that has waited 15 s for one.
+   * fails by itself, except that those which wait for a partition fail together with a send that has waited 15 s.
    */
   batchMessages: {
     path: "/caxton.v1.MessageService/BatchMessages" as const,
@@ -3121,7 +3121,7 @@ export interface MessageServiceServer extends UntypedServiceImplementation {
   cancelMessage: handleUnaryCall<CancelMessageRequest, CancelMessageResponse>;
   /**
    * Makes many sends and asks, in the order of the list, and answers when each has its answer. Each call succeeds or
-   * fails by itself, except that those which wait for a partition fail with a send that has waited 15 s for one.
+   * fails by itself, except that those which wait for a partition fail together with a send that has waited 15 s.
    */
   batchMessages: handleUnaryCall<BatchMessagesRequest, BatchMessagesResponse>;
   /**
@@ -3222,7 +3222,7 @@ export interface MessageServiceClient extends Client {
   ): ClientUnaryCall;
   /**
    * Makes many sends and asks, in the order of the list, and answers when each has its answer. Each call succeeds or
-   * fails by itself, except that those which wait for a partition fail with a send that has waited 15 s for one.
+   * fails by itself, except that those which wait for a partition fail together with a send that has waited 15 s.
    */
   batchMessages(
     request: BatchMessagesRequest,
