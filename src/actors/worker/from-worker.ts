@@ -7,7 +7,7 @@ import type { AgentRefusal } from "../message/agent-refusal.ts";
 import type { Packed } from "./packed-bytes.ts";
 import { CaxtonError, ensureError, type ErrorCode } from "../../base/errors.ts";
 import type { Span } from "../../base/tracing/trace.ts";
-import type { NodeCounts } from "../contract/index.ts";
+import type { NodeCounts } from "../contract/counts.ts";
 import type { AgentShareInfo } from "../partition/query-protocol.ts";
 import type { SealedFrame } from "../partition/frames/frame-pipeline.ts";
 import type { LogEnd } from "../partition/state/outbox.ts";

@@ -72,7 +72,7 @@ test("the waiting calls of a stream fail with a send that has waited too long, a
     calls.map((call) =>
       call.then(
         () => "OK",
-        (error: { code: string }) => error.code,
+        (error: unknown) => (error as { code: string }).code,
       ),
     ),
   );
