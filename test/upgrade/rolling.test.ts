@@ -63,8 +63,10 @@ test("nodes of two versions take partitions over from each other, and callers no
 
   const taskAgent = (): TaskAgent =>
     new TaskAgent({ client: clientOf(cluster.node("a")) }, "typescript");
-  const deployPasser = (comment: string): Promise<unknown> =>
-    wireOf("a").deployTypeScript(manifest("passer"), { "index.ts": `${PASSER} // ${comment}` });
+  const deployPasser = (edit: string): Promise<unknown> =>
+    wireOf("a").deployTypeScript(manifest("passer"), {
+      "index.ts": `${PASSER}\nconsole.debug("${edit}");`,
+    });
   const large = {
     receiver: "default/passer/first",
     id: "large",
