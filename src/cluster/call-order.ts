@@ -61,7 +61,7 @@ export class CallOrder {
     return flight;
   }
 
-  /** Resolves when the call may be sent, or at `releaseAborted` with its signal. An abort alone does not end the wait. */
+  /** Resolves when the call may be sent, or when `releaseAborted` is called with `signal`. Aborting `signal` does not end the wait. */
   wait(partition: number, number: number, signal?: AbortSignal): Promise<void> {
     let calls = this.waiting.get(partition);
     if (calls === undefined) {

@@ -92,15 +92,16 @@ export class Router implements PartitionCalls {
   async send({ attempts, ...input }: SendInput): Promise<SendResult> {
     const { placement } = this.ports;
     const partition = this.partitionOf(input);
-    const withId = { ...input, id: input.id ?? randomUUID() };
+    const hasOwnId = input.id !== undefined;
+    const withId = Object.assign(input, { id: input.id ?? randomUUID() });
     // Older nodes know no tickets. They remember the id instead, which takes the space of a client's id.
-    const hasTicket = input.id === undefined && supports(placement.clusterVersion, "sendTickets");
+    const hasTicket = !hasOwnId && supports(placement.clusterVersion, "sendTickets");
     const ticket = hasTicket ? this.newTicket(partition) : undefined;
     try {
       const build = () => ({ partition, version: placement.version, input: withId, ticket });
       const sent = await this.call("send", partition, CALL_MS_MAX, build, attempts);
       // If the client chose no id, it can't have sent the message before. A duplicate is then a repeat by this node.
-      return input.id === undefined ? { ...sent, duplicate: false } : sent;
+      return hasOwnId ? sent : { ...sent, duplicate: false };
     } finally {
       if (ticket !== undefined) this.tickets[partition]!.delete(ticket.n);
     }

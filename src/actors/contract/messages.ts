@@ -25,8 +25,8 @@ export interface SendInput extends Readonly<Partial<Record<TextField, string>>> 
    */
   readonly waitsForMailbox?: boolean;
   /**
-   * Shared by the messages of a batch or a stream. A cluster aborts it when it gives up on one of its sends, and makes no further
-   * attempt for any of them after an abort. Otherwise those that still wait for an owner would overtake the client's retry.
+   * Shared by the messages of a batch or a stream. The router aborts it when one of their sends has waited too long for an owner.
+   * After an abort, the router sends none of these messages, because they would overtake the client's retry.
    */
   readonly attempts?: AbortController;
   /**

@@ -56,7 +56,7 @@ export type FromWorker =
   | CommittedMessages
   | WorkerFailed;
 
-/** What a partition has counted since it was opened. Sent before `closed`, because no query can get it afterwards. */
+/** The last values of a closing partition's counters, for the metrics. A closed partition answers no query, so the worker sends them before `closed`. */
 export interface FinalCounts {
   readonly kind: "final-counts";
   readonly partition: number;

@@ -204,7 +204,7 @@ function streamFrom(source: AsyncIterable<unknown>): Stream {
   const steps = source[Symbol.asyncIterator]();
   let isCancelled = false;
   const stream = newStream({
-    // `then` restores the handler for which the code works. The runtime's own `await` would not.
+    // `then` restores the owner. The runtime's own `await` would not.
     pull: (controller) =>
       Promise.resolve(steps.next()).then(({ done, value }: IteratorResult<unknown, unknown>) => {
         if (isCancelled) return;
@@ -234,7 +234,7 @@ function readerOf(stream: Stream): ChunkReader {
     lendsChunks: !isOfIterable,
     read: reader.read.bind(reader),
     cancel: (reason) => {
-      // A paused generator begins its `finally` in the job after this one, which restores the owner.
+      // This empty job restores the owner. A paused generator begins its `finally` in the next job.
       void Promise.resolve().then(() => undefined);
       const cleanup = reader.cancel(reason).catch(() => undefined);
       // Other streams may never finish: the branch of a tee waits for the other branch.

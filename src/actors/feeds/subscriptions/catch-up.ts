@@ -10,7 +10,7 @@ import { CaxtonError } from "../../../base/errors.ts";
 import type { PartitionFrames } from "../../pool/calls/message-feed.ts";
 import type { CommittedMessages } from "../../worker/from-worker.ts";
 import type { LogCursor } from "./resume-token.ts";
-import { type Reader, type ScanPorts, SharedScan } from "./shared-scan.ts";
+import { type ScanReader, type ScanPorts, SharedScan } from "./shared-scan.ts";
 import { untilDrained, type WholeMessages } from "./whole-messages.ts";
 
 /** How long to wait for this node to receive frames that a subscriber has already seen on another node. */
@@ -27,15 +27,15 @@ export interface CatchUpPorts extends ScanPorts {
   missed(frames: PartitionFrames): void;
 }
 
-interface Lane {
-  readonly waiting: Map<WholeMessages, Reader>;
+interface CatchUpLane {
+  readonly waiting: Map<WholeMessages, ScanReader>;
   readonly scannedMs: Map<number, number>;
   scan?: SharedScan | undefined;
 }
 
 export class CatchUps {
   readonly #ports: CatchUpPorts;
-  readonly #lanes = new Map<number, Lane>();
+  readonly #lanes = new Map<number, CatchUpLane>();
 
   constructor(ports: CatchUpPorts) {
     this.#ports = ports;
@@ -63,7 +63,7 @@ export class CatchUps {
         join();
         return;
       }
-      const reader: Reader = { subscriber, cursor, end: Promise.withResolvers() };
+      const reader: ScanReader = { subscriber, cursor, end: Promise.withResolvers() };
       this.#enqueue(reader, behind);
       if ((await reader.end.promise) === "full") await untilDrained(subscriber);
     }
@@ -78,7 +78,7 @@ export class CatchUps {
     for (const { scan } of this.#lanes.values()) scan?.backlog.push(frame);
   }
 
-  #enqueue(reader: Reader, behind: number): void {
+  #enqueue(reader: ScanReader, behind: number): void {
     let framesMax = FIRST_LANE_FRAMES;
     while (framesMax < behind) framesMax *= LANE_FACTOR;
     const lane = this.#lanes.getOrInsert(framesMax, { waiting: new Map(), scannedMs: new Map() });
@@ -86,7 +86,7 @@ export class CatchUps {
     if (lane.scan === undefined) void this.#serve(lane);
   }
 
-  async #serve(lane: Lane): Promise<void> {
+  async #serve(lane: CatchUpLane): Promise<void> {
     while (lane.waiting.size > 0) {
       lane.scan = new SharedScan(lane.waiting.values(), lane.scannedMs, this.#ports);
       lane.waiting.clear();

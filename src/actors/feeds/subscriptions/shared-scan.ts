@@ -22,8 +22,8 @@ import { encodeResumeToken, type LogCursor } from "./resume-token.ts";
 import { prefixesOf } from "./subscribers.ts";
 import { stubAt, type WholeMessages } from "./whole-messages.ts";
 
-/** How long a scan waits for full buffers in all. Afterwards it goes on without each subscriber whose buffer is full. */
-const PATIENCE_MS = 1000;
+/** Total time for which a scan waits for full buffers. After that, it releases each subscriber whose buffer is full. */
+const DRAIN_MS_MAX = 1000;
 /** Number of frames and messages offered to subscribers after which other work on the thread may run. */
 const YIELD_OFFERS = 10_000;
 /** A scan ends after this many frames that only former readers needed. The next one begins where the others are. */
@@ -41,14 +41,14 @@ export interface ScanPorts {
   published(): readonly number[] | undefined;
 }
 
-export interface Reader {
+export interface ScanReader {
   readonly subscriber: WholeMessages;
   readonly cursor: LogCursor;
   /** Settles when the reader has left the scan. "full" says that its buffer was the reason. */
   readonly end: PromiseWithResolvers<"full" | undefined>;
 }
 
-interface Frame {
+interface IndexedFrame {
   readonly partition: number;
   readonly frameNo: number;
   /** Only a lower bound if the frame is from the backlog. */
@@ -69,17 +69,17 @@ interface FoundMessage {
 
 export class SharedScan {
   readonly backlog = new FrameBacklog();
-  readonly #readers: Set<Reader>;
+  readonly #readers: Set<ScanReader>;
   readonly #scannedMs: Map<number, number>;
   readonly #ports: ScanPorts;
   #offers = 0;
-  #patienceMs = PATIENCE_MS;
+  #drainMsLeft = DRAIN_MS_MAX;
 
   /**
    * `scannedMs` has the time of each partition's newest frame that this scan or an earlier one has read. A concurrent
    * scan must not share it: that one may read frames which are newer than those in this backlog.
    */
-  constructor(readers: Iterable<Reader>, scannedMs: Map<number, number>, ports: ScanPorts) {
+  constructor(readers: Iterable<ScanReader>, scannedMs: Map<number, number>, ports: ScanPorts) {
     this.#readers = new Set(readers);
     this.#scannedMs = scannedMs;
     this.#ports = ports;
@@ -107,7 +107,7 @@ export class SharedScan {
    */
   async #finishFrames(published: readonly number[]): Promise<void> {
     const inFrames = [...this.#readers].filter(({ cursor }) => cursor.messages > 0);
-    const rangeOf = ({ cursor: { partition, frames } }: Reader): ScanRange => ({
+    const rangeOf = ({ cursor: { partition, frames } }: ScanReader): ScanRange => ({
       partition,
       from: frames[partition]! + 1,
       to: published[partition]!,
@@ -161,7 +161,7 @@ export class SharedScan {
     }
   }
 
-  #decode({ header: { partition, frameNo, timeMs }, frame, previous }: ScannedFrame): Frame {
+  #decode({ header: { partition, frameNo, timeMs }, frame, previous }: ScannedFrame): IndexedFrame {
     this.#scannedMs.set(partition, Math.max(timeMs, this.#scannedMs.get(partition) ?? 0));
     const byPrefix = indexMessages(
       frame,
@@ -170,7 +170,7 @@ export class SharedScan {
     return { partition, frameNo, timeMs, previous, isFromLog: true, bytes: frame, byPrefix };
   }
 
-  async #deliver(frame: Frame, readers: Iterable<Reader>): Promise<void> {
+  async #deliver(frame: IndexedFrame, readers: Iterable<ScanReader>): Promise<void> {
     this.#offers += frame.byPrefix.get("")?.length ?? 0;
     let full = [...readers];
     while (full.length > 0) {
@@ -187,23 +187,23 @@ export class SharedScan {
   }
 
   /** Waits until the buffers of the readers are empty. Releases those that take too long. */
-  async #drain(readers: readonly Reader[]): Promise<void> {
+  async #drain(readers: readonly ScanReader[]): Promise<void> {
     const { clock } = this.#ports;
     const [full, sinceMs] = [new Set(readers), clock.monotonicMs()];
-    const patienceMs = this.#patienceMs;
-    if (patienceMs > 0) {
+    const leftMs = this.#drainMsLeft;
+    if (leftMs > 0) {
       const drained = readers.map((each) =>
         each.subscriber.drained().then(() => full.delete(each)),
       );
-      await withTimeout(patienceMs, Promise.all(drained));
+      await withTimeout(leftMs, Promise.all(drained));
       // Waits that overlap count once.
-      this.#patienceMs = Math.min(this.#patienceMs, patienceMs - (clock.monotonicMs() - sinceMs));
+      this.#drainMsLeft = Math.min(this.#drainMsLeft, leftMs - (clock.monotonicMs() - sinceMs));
     }
     for (const reader of full) this.#release(reader, "full");
   }
 
   /** Delivers the frame's matching messages after the cursor. Returns false if the subscriber's buffer is full. */
-  #offer(frame: Frame, reader: Reader): boolean {
+  #offer(frame: IndexedFrame, reader: ScanReader): boolean {
     const { subscriber, cursor } = reader;
     const { partition, frameNo, bytes, isFromLog } = frame;
     if (subscriber.hasLeft) this.#release(reader);
@@ -242,11 +242,11 @@ export class SharedScan {
     return true;
   }
 
-  #release(reader: Reader, reason?: "full"): void {
+  #release(reader: ScanReader, reason?: "full"): void {
     if (this.#readers.delete(reader)) reader.end.resolve(reason);
   }
 
-  #expire(reader: Reader): void {
+  #expire(reader: ScanReader): void {
     if (this.#readers.delete(reader)) reader.end.reject(new CaxtonError("RESUME_TOKEN_EXPIRED"));
   }
 }
@@ -254,7 +254,7 @@ export class SharedScan {
 function indexMessages(
   bytes: Buffer,
   messages: readonly { readonly offset: number }[],
-): Frame["byPrefix"] {
+): IndexedFrame["byPrefix"] {
   const byPrefix = new Map<string, FoundMessage[]>();
   messages.forEach(({ offset }, index) => {
     const found = { index, offset, message: decodeMessage(bytes, offset) };

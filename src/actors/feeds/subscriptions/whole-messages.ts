@@ -18,7 +18,7 @@ export interface LoggedEvent extends MessageEvent {
   readonly stub: Buffer | undefined;
 }
 
-export type LoggedSubscriber = Subscriber<MessageFilter, LoggedEvent>;
+type LoggedSubscriber = Subscriber<MessageFilter, LoggedEvent>;
 
 /** Returns a copy of the envelope at `offset` if it is a stub. */
 export function stubAt(bytes: Buffer, offset: number): Buffer | undefined {
